@@ -67,9 +67,8 @@ def read_secret(name: str, source: str) -> str:
             text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
         except (OSError, RuntimeError) as error:
             reason = getattr(error, "strerror", "no such home directory")
-            raise CommandFailed(
-                2, f"The file for {name} cannot be read: {reason}. Write /secretfile:{name}=FILE.", "no-file"
-            ) from None
+            remedy = "Check its path, which is not shown in case you gave the secret instead."
+            raise CommandFailed(2, f"The file for {name} cannot be read: {reason}. {remedy}", "no-file") from None
         except UnicodeDecodeError:
             raise _bad(f"The value for {name} is not UTF-8 text; encode a binary key first, as base64.") from None
     if not text:

@@ -15,6 +15,7 @@ from clussvc.model.missing_votes import joined
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
+from clussvc.model.witness_url import CREDENTIAL_REJECTED
 
 
 def quorum_problems(situation: Situation) -> Iterator[Problem]:
@@ -157,11 +158,14 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
                 next_step=f"When its maintenance is over: {command('node', name, '/resume')}",
             )
         if node.up and node.quorum_trouble:
+            step = f"Restore its access, then check with: {command('validate')}"
+            if CREDENTIAL_REJECTED in node.quorum_trouble:
+                step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
             yield problem(
                 code="quorum-device-unusable",
                 summary=f"{name} cannot use {config.quorum_device_description or 'the quorum device'}",
                 cause=masked_text(node.quorum_trouble),
-                next_step=f"Restore its access, then check with: {command('validate')}",
+                next_step=step,
             )
 
 

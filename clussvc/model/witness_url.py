@@ -19,6 +19,12 @@ from clussvc.model.errors import ClusterError
 
 DAEMON_PORT: Final = 3346
 CREDENTIAL_LENGTH_MAX: Final = 4_096
+CREDENTIAL_REJECTED: Final = "rejects the credential"
+"""The phrase by which status recognises that problem in a node's report."""
+CLIENT_NAME: Final = r"[a-z0-9][a-z0-9_.-]{0,62}"
+"""The name under which a witness daemon knows a cluster."""
+DAEMON_CREDENTIAL: Final = re.compile(rf"witness1:({CLIENT_NAME}):([0-9a-f]{{64}}):([0-9a-f]{{64}})")
+"""The name, the secret and the fingerprint of the daemon's certificate."""
 _SEGMENT: Final = re.compile(r"[A-Za-z0-9][\w.-]{0,99}", re.ASCII)
 _HOST: Final = re.compile(r"(?:[\w-]{1,63}\.){0,20}[\w-]{1,63}\.?|[0-9a-f:.]{2,45}", re.ASCII)
 
@@ -63,6 +69,12 @@ class StoreLocation:
 def is_store_url(path: str) -> bool:
     """Return whether the path of a witness is a URL, as opposed to a directory."""
     return "://" in path and not path.startswith("/")
+
+
+def daemon_client_name(credential: str) -> str:
+    """Return the cluster's name in a credential of the witness daemon, or an empty string for any other text."""
+    found = DAEMON_CREDENTIAL.fullmatch(credential.strip())
+    return found[1] if found else ""
 
 
 def parse_store_url(url: str) -> StoreLocation:

@@ -7,9 +7,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder, default_socket
+from clussvc.admin.client import CERTIFICATE_FILES, CommandRefused, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import needs_level
+from clussvc.model.witness_url import is_store_url
 from cluster_cli import render
 from cluster_cli.commands import common, maintenance
 from cluster_cli.grammar.syntax import Invocation, split_list
@@ -188,7 +189,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             raise CommandFailed(refusal.status, refusal.message, refusal.code)
         session.change("Cluster", "set_witness_store", witness or "", credential, force)
     elif witness is not None:
-        session.change("Cluster", "set_witness", "" if witness.casefold() == "none" else witness, force)
+        _set_witness(session, "" if witness.casefold() == "none" else witness, force=force)
     if invocation.has("renewlog"):
         session.change("Cluster", "renew_log")
     if wanted or path or int(size) or hold_ms:
@@ -200,7 +201,11 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         location = path or (wanted or "" if kind is None else "")
         session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, location, force)
     data = session.call("Cluster", "quorum")
-    if (witness or wanted or path) and "seen_by" in data:
+    changed_store = bool(witness or credential) and is_store_url(data["witness"])
+    if changed_store:
+        # The nodes' reports are still about the previous witness or credential.
+        data |= {"seen_by": {data["asked_node"]: None}, "witness_trouble": None}
+    elif (witness or wanted or path) and "seen_by" in data:
         # Show only this node's access: the other nodes have not reported on the new storage yet. The change itself has
         # already warned about nodes that cannot use it.
         data["seen_by"] = {node: each for node, each in data["seen_by"].items() if node == data["asked_node"]}
@@ -225,9 +230,23 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             ("Coordinator", data["coordinator"] or "(none known)"),
         ]
         lines += _tie_breakers(data)
+        if changed_store and not force:
+            lines.append(("Witness test", "passed on the running nodes"))
+        elif data["witness"]:
+            lines += _device_access(data)
     for warning in data.get("warnings", ()):
         session.note(f"{warning}.")
     return Screen(text=render.titled("Listing the quorum:", render.key_lines(lines)), data=data)
+
+
+def _set_witness(session: Session, location: str, *, force: bool) -> None:
+    try:
+        session.change("Cluster", "set_witness", location, force)
+    except CommandRefused as refused:
+        report = refused.report
+        if report.code != "no-credential":
+            raise
+        raise CommandFailed(report.status, f"{report.message} Add /secretfile:credential=FILE.", report.code) from None
 
 
 def _tie_breakers(data: Any) -> list[tuple[str, object]]:
@@ -240,15 +259,19 @@ def _tie_breakers(data: Any) -> list[tuple[str, object]]:
     if data.get("fencing_tie_breaker"):
         lines.append(("Fencing", data["fencing_tie_breaker"]))
     if data["witness"]:
-        state = "breaks a tie" if data["witness_open"] else "waits"
-        if len(data["voters"]) % 2:
-            state = "not needed with an odd number of votes"
-        lines += [
-            ("Witness", data["witness"]),
-            ("Witness state", state),
-            *_device_access(data),
-        ]
+        lines += [("Witness", data["witness"]), ("Witness state", _witness_state(data))]
     return lines
+
+
+def _witness_state(data: Any) -> str:
+    if len(data["voters"]) % 2:
+        return "not needed with an odd number of votes"
+    seen_by = data.get("seen_by", {})
+    if failing := [node for node in data["voters"] if seen_by.get(node)]:
+        if all(seen_by.get(node) != "" for node in data["voters"]):
+            return "cannot break a tie: no voter is known to reach it"
+        return f"at risk: {', '.join(failing)} cannot use it"
+    return "breaks a tie" if data["witness_open"] else "waits for all voters to confirm the latest change"
 
 
 def _device_access(data: Any) -> list[tuple[str, object]]:

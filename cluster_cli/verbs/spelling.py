@@ -58,6 +58,7 @@ _COMMANDS: Final = (
     ("/quorum", "quorum show"),
     ("/quorum:majority", "quorum set majority"),
     ("/quorum /witness:none", "quorum unset-witness"),
+    ("/quorum /witness:URL", "quorum set-witness URL --credential-file FILE"),
     ("/adopt", "config adopt"),
     ("/hold:off", "maintenance off"),
     ("/startup", "start --all"),

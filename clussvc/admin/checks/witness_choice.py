@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from clussvc.admin.checks.quorum_checks import refusal_without_quorum, witness_problems
 from clussvc.global_update.updates import SetWitness, SetWitnessCredential
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
-from clussvc.model.witness_url import is_store_url, parse_store_url
+from clussvc.model.witness_url import daemon_client_name, is_store_url, parse_store_url
 from clussvc.ports import ClusterAccess
 
 
@@ -37,18 +39,32 @@ def choose_witness(
 
 def choose_credential(access: ClusterAccess, credential: str, *, force: bool) -> SetWitnessCredential | Report:
     """Test a new credential for the present witness from every node. ``force`` accepts it if they cannot use it."""
-    witness = access.config().witness
+    config = access.config()
+    witness = config.witness
     if not is_store_url(witness.path):
-        return reports.bad_argument("The cluster has no witness that takes a credential; also give /witness:URL.")
+        return reports.bad_argument(
+            "The cluster has no witness that takes a credential. Set one with: cluster /quorum /witness:URL"
+        )
+    own, given = daemon_client_name(config.witness_credential), daemon_client_name(credential)
+    if own and given and own != given:
+        return _not_replaced(
+            f"it is for the cluster {given!r}, and the witness daemon knows this one as {own!r}. Use the one that "
+            f"'clussvc witness renew {own}' prints"
+        )
     for node, problem in witness_problems(access, witness, credential).items():
         if problem and not force:
-            message = f"The credential was not replaced, because {node} cannot use the witness with it: {problem}."
-            return Report(code="witness-refused", status=reports.witness_refused("").status, message=message)
+            return _not_replaced(f"{node} cannot use the witness with it: {problem}")
     return SetWitnessCredential(token=witness.token, credential=credential)
+
+
+def _not_replaced(reason: str) -> Report:
+    return replace(reports.witness_refused(""), message=f"The credential was not replaced, because {reason}.")
 
 
 def _argument_refusal(level: int, path: str, credential: str) -> Report | None:
     if not is_store_url(path):
+        if credential and not path.startswith("/"):
+            return reports.witness_refused("it is not a URL; for a witness daemon, write witness://HOST")
         return reports.witness_refused("a directory takes no credential") if credential else None
     if level < 2:
         return reports.needs_level(2, level)
@@ -58,4 +74,5 @@ def _argument_refusal(level: int, path: str, credential: str) -> Report | None:
         parse_store_url(path)
     except ClusterError as error:
         return reports.witness_refused(error.message)
-    return None if credential else reports.witness_refused("it needs a credential; add /secretfile:credential=FILE")
+    # The client adds the remedy, because the name of its option would be masked here like a secret.
+    return None if credential else replace(reports.witness_refused("it needs a credential"), code="no-credential")

@@ -33,6 +33,7 @@ def add_witness_arguments(parser: argparse.ArgumentParser) -> None:
     actions.add_parser("list", help="list the clusters")
     for action, does in _ACTIONS.items():
         actions.add_parser(action, help=does).add_argument("name", help="a name for the cluster")
+    actions.choices["retire"].add_argument("--force", action="store_true", help="even if the newest was never used")
     for each in actions.choices.values():
         each.add_argument("--data", type=Path, default=DEFAULT_DATA, help=f"data directory (default {DEFAULT_DATA})")
 

@@ -4,6 +4,7 @@ Layout of the data directory::
 
     server.pem                   the daemon's key and self-signed certificate
     credentials/NAME             SHA-256 digests of a cluster's valid secrets, the newest last
+    credentials/.NAME.used       the digest of a renewed secret, once a node has used it
     clusters/NAME/TOKEN/...      its objects; see :mod:`clussvc.service.witness_daemon.storage`
 
 Credentials are read for each request, so a change needs no restart.
@@ -17,6 +18,7 @@ import hashlib
 import hmac
 import re
 import secrets
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -26,7 +28,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from clussvc.linux.files import locked_directory, sync_directory, write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.quorum.devices.stores.credentials import CLIENT_NAME, DaemonCredential
+from clussvc.model.witness_url import CLIENT_NAME
+from clussvc.quorum.devices.stores.credentials import DaemonCredential
 
 SECRETS_MAX: Final = 8
 
@@ -90,25 +93,50 @@ class Clients:
                 )
             return self._issue(name, earlier)
 
-    def retire(self, name: str) -> None:
-        """Revoke all credentials of a cluster except the newest."""
+    def retire(self, name: str, *, force: bool) -> None:
+        """Revoke all credentials of a cluster except the newest, which must have been used unless ``force`` is set."""
         with locked_directory(self._data, fcntl.LOCK_EX):
-            self._store(name, self._existing(name)[-1:])
+            *earlier, newest = self._existing(name)
+            if earlier and not force and not self._was_used(name, newest):
+                raise ClusterError(
+                    "credential-unused",
+                    f"the newest credential of {name} has never been used, so the cluster would lose its witness; run "
+                    "'cluster quorum set-witness-credential FILE' on a node first, or add --force",
+                )
+            self._store(name, [newest])
 
     def remove(self, name: str) -> None:
         """Revoke all credentials of a cluster. Its decisions are kept."""
         with locked_directory(self._data, fcntl.LOCK_EX):
             self._existing(name)
             self._file(name).unlink()
+            self._used_file(name).unlink(missing_ok=True)
             sync_directory(self._credentials)
 
     def authenticate(self, authorization: str) -> str | None:
-        """Return the cluster whose valid secret is in an Authorization header, or None."""
+        """Return the cluster whose valid secret is in an Authorization header, or None. Records its first use."""
         found = re.fullmatch(rf"Bearer ({CLIENT_NAME}):([0-9a-f]{{64}})", authorization)
         if found is None:
             return None
-        digest = _digest(found[2]).encode()
-        return found[1] if any(hmac.compare_digest(digest, each.encode()) for each in self.digests(found[1])) else None
+        name, digest = found[1], _digest(found[2])
+        valid = self.digests(name)
+        if not any(hmac.compare_digest(digest.encode(), each.encode()) for each in valid):
+            return None
+        if valid[1:] and digest == valid[-1]:
+            # The record only guards ``retire``, so it is not synced, and a full disk must not fail the request.
+            with suppress(OSError):
+                if not self._was_used(name, digest):
+                    self._used_file(name).write_text(digest, "ascii")
+        return name
+
+    def _was_used(self, name: str, digest: str) -> bool:
+        try:
+            return self._used_file(name).read_bytes() == digest.encode()
+        except FileNotFoundError:
+            return False
+
+    def _used_file(self, name: str) -> Path:
+        return self._credentials / f".{name}.used"
 
     def _issue(self, name: str, earlier: list[str]) -> DaemonCredential:
         credential = DaemonCredential(name=name, secret=secrets.token_hex(32), fingerprint=self.fingerprint())

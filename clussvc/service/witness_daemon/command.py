@@ -26,7 +26,7 @@ def run_action(options: argparse.Namespace) -> None:
         elif options.action == "list":
             _list(data)
         else:
-            _change(Clients(data), options.action, options.name.lower())
+            _change(Clients(data), options.action, options.name.lower(), force=getattr(options, "force", False))
     except OSError as error:
         raise ClusterError("bad-directory", f"cannot use {options.data}: {error.strerror}") from error
 
@@ -53,7 +53,8 @@ def _enter(data: Path, *, create: bool) -> Path:
 
 
 def _serve(data: Path, address: str, port: int) -> None:
-    logging.basicConfig(level=logging.INFO, format="%(message)s")
+    time = "" if "JOURNAL_STREAM" in os.environ else "%(asctime)s "  # The journal adds its own.
+    logging.basicConfig(level=logging.INFO, format=f"{time}%(message)s", datefmt="%Y-%m-%dT%H:%M:%S%z")
     stop_signals = {signal.SIGTERM, signal.SIGINT}
     signal.pthread_sigmask(signal.SIG_BLOCK, stop_signals)
     both = not address and socket.has_dualstack_ipv6()
@@ -79,7 +80,7 @@ def _list(data: Path) -> None:
         print(f"{name:{width}}  {len(clients.digests(name)):<11}  {storage.decisions(name)}")
 
 
-def _change(clients: Clients, action: str, name: str) -> None:
+def _change(clients: Clients, action: str, name: str, *, force: bool) -> None:
     if action == "add":
         print(clients.add(name).text)
         hint = "On a node, run: cluster quorum set-witness witness://THIS_HOST --credential-file FILE"
@@ -87,7 +88,7 @@ def _change(clients: Clients, action: str, name: str) -> None:
         print(clients.renew(name).text)
         hint = f"On a node, run 'cluster quorum set-witness-credential FILE'. Then run 'clussvc witness retire {name}'."
     elif action == "retire":
-        clients.retire(name)
+        clients.retire(name, force=force)
         hint = f"Only the newest credential of {name} is valid now."
     else:
         clients.remove(name)

@@ -16,13 +16,10 @@ from email.utils import format_datetime
 from typing import Final, Protocol, assert_never
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import CREDENTIAL_LENGTH_MAX, StoreKind, StoreLocation
+from clussvc.model.witness_url import CREDENTIAL_LENGTH_MAX, DAEMON_CREDENTIAL, StoreKind, StoreLocation
 from clussvc.quorum.devices.stores.transport import HttpRequest
 
-CLIENT_NAME: Final = r"[a-z0-9][a-z0-9_.-]{0,62}"
-"""The name under which a witness daemon knows a cluster."""
 AZURE_VERSION: Final = "2021-08-06"
-_DAEMON: Final = re.compile(rf"witness1:({CLIENT_NAME}):([0-9a-f]{{64}}):([0-9a-f]{{64}})")
 
 
 class Credential(Protocol):
@@ -116,7 +113,7 @@ def parse_credential(location: StoreLocation, text: str) -> Credential:
     text = text.strip() if len(text) <= CREDENTIAL_LENGTH_MAX else ""
     match location.kind:
         case StoreKind.DAEMON:
-            if found := _DAEMON.fullmatch(text):
+            if found := DAEMON_CREDENTIAL.fullmatch(text):
                 return DaemonCredential(name=found[1], secret=found[2], fingerprint=found[3])
             expected = "the line that 'clussvc witness add' prints"
         case StoreKind.S3:

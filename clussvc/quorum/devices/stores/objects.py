@@ -10,7 +10,7 @@ from email.utils import parsedate_to_datetime
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import StoreKind, StoreLocation
+from clussvc.model.witness_url import CREDENTIAL_REJECTED, StoreKind, StoreLocation
 from clussvc.quorum.devices.stores.credentials import DaemonCredential, parse_credential
 from clussvc.quorum.devices.stores.transport import HttpRequest, HttpResponse, Transport
 
@@ -110,7 +110,7 @@ class ObjectStore:
         elif action == "write" and (code in _UNSUPPORTED or status == 501):
             problem = f"rejects conditional writes ({detail}); choose another store"
         elif status in (401, 403) or code in ("ExpiredToken", "InvalidToken"):
-            problem = f"rejects the credential ({detail}); it is wrong, has expired or lacks the right to {action}"
+            problem = f"{CREDENTIAL_REJECTED} ({detail}); it is wrong, has expired or lacks the right to {action}"
         elif status in (429, 503):
             problem = f"is throttling requests or is overloaded ({detail})"
         elif status == 410:

@@ -215,6 +215,9 @@ class Transport:
             )
         if isinstance(error, ssl.SSLError):
             return self._lost(f"failed in TLS ({error.reason}); check the port")
+        if isinstance(error, ConnectionRefusedError):
+            server = "clussvc-witness" if self._fingerprint else "the server"
+            return self._lost(f"is unreachable: Connection refused; start {server} there, and open that TCP port")
         if isinstance(error, OSError):
             return self._lost(f"is unreachable: {error.strerror or 'it closed the connection'}")
         return self._lost("sent an invalid HTTP response; check the address and the port")

@@ -69,6 +69,7 @@ def test_the_first_decision_survives_a_restart(daemon):
 
     daemon.http.stop()
     assert "unreachable" in refusal(node.check)
+    assert "start clussvc-witness there" in refusal(daemon.open().check)
     daemon.start()
 
     assert DROP_2 == node.decide(DROP_1)
@@ -157,7 +158,10 @@ def test_credentials_are_renewed_and_revoked_without_a_restart(daemon, capsys):
     assert ["first", "2", "1"] == run("list")[1].splitlines()[1].split()
     assert not [each for each in daemon.data.rglob("*") if each.is_file() and newer.secret in each.read_text()]
 
-    run("retire", "first")
+    assert "has never been used" in run("retire", "first")[1]
+    daemon.open().check()
+    daemon.open(newer).check()
+    assert run("retire", "first")[0] == 0
     assert "rejects the credential" in refusal(daemon.open().check)
     assert DROP_2 == daemon.open(newer).read(7)
 
@@ -172,3 +176,15 @@ def test_credentials_are_renewed_and_revoked_without_a_restart(daemon, capsys):
     run("remove", "first")
     assert "rejects the credential" in refusal(daemon.open(newer).check)
     assert DROP_2 == daemon.open(daemon.clients.add("first")).read(7)
+
+
+def test_only_the_use_of_the_newest_credential_allows_retiring_without_force(daemon, caplog):
+    second = daemon.clients.renew("first")
+    daemon.open(second).check()
+    daemon.clients.renew("first")
+    retire = ["witness", "retire", "first", "--data", str(daemon.data)]
+
+    assert (1, 0) == (main(retire), main([*retire, "--force"]))
+    assert "rejects the credential" in refusal(daemon.open(second).check)
+    assert "its credential is not valid" in caplog.text
+    assert ["first"] == daemon.clients.names()

@@ -64,9 +64,12 @@ function figures({ cluster, health }, details) {
   );
 }
 
-function witnessText({ witness, witness_open: isOpen, voters }) {
+function witnessText({ witness, witness_open: isOpen, voters, seen_by: problems = {} }) {
   if (!witness) return none();
-  const state = voters.length % 2 ? "Not needed with an odd number of votes" : isOpen ? "Breaks a tie" : "Waiting";
+  const failing = voters.filter((node) => problems[node]);
+  let state = isOpen ? "Breaks a tie" : "Waiting";
+  if (failing.length) state = `${failing.join(", ")} cannot use it`;
+  if (voters.length % 2) state = "Not needed with an odd number of votes";
   return [h("span.mono", witness), h("div.muted", state)];
 }
 
