@@ -3,7 +3,8 @@
 A line that the cluster.exe grammar accepts keeps that meaning, whatever its objects are called. Only ``--help`` and
 ``--``, which cluster.exe does not have, select a Linux-style command although the grammar accepts the other words. The
 decision depends on the words alone, never on which clusters or groups exist. The exception is ``rebalance`` with
-options that both syntaxes have: it is the command unless a cluster has that name.
+options that both syntaxes have: it is the command unless a cluster has that name. ``mirror list`` always lists, because
+no release has given it another meaning.
 """
 
 from __future__ import annotations
@@ -27,7 +28,10 @@ def is_linux_style(args: Sequence[str]) -> bool:
     """Return whether the line is a Linux-style command. click is not loaded for a line that the grammar accepts."""
     if {"--complete", "--version"} & {*itertools.takewhile(lambda arg: arg != "--", args)}:
         return False
-    accepted = _is_accepted(grammar_words(args))
+    words = grammar_words(args)
+    if words == ("mirror", "list"):
+        return True
+    accepted = _is_accepted(words)
     if accepted and "--help" not in args and "--" not in args:
         return False
     from cluster_cli.verbs import program

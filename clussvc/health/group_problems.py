@@ -122,7 +122,7 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
 
 
 def _step_after_recovery(config: Config, group: Group, resource: Resource, record: NodeFailure) -> str:
-    node, clear = config.node_name(record.node), command("group", group.name, "/clearfailures")
+    node, clear = config.node_name(record.node), command("group", listed_name(config, group), "/clearfailures")
     if record.ran_again:
         return f"It has run on {node} again since. To dismiss this failure: {clear}"
     elsewhere = resource.state is ResourceState.ONLINE and group.owned is not None

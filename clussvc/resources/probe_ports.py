@@ -12,6 +12,8 @@ from clussvc.resources.known_types import find_type
 
 ADDRESS_TYPES: Final = ("IP Address", "IPv6 Address")
 PROBE_PORT: Final = "ProbePort"
+EPHEMERAL_PORT_MIN: Final = 32_768
+"""The start of the range that Linux gives to outgoing connections by default."""
 WELL_KNOWN_PORTS: Final = {"File Server": 445, "File Share": 445, "NFS Share": 2049, "Kernel NFS Share": 2049}
 """The TCP ports of types that have no property for them."""
 CLUSTER_PORTS: Final = {"consoleport": "web console", "metricsport": "metrics"}
@@ -21,6 +23,16 @@ CLUSTER_PORTS: Final = {"consoleport": "web console", "metricsport": "metrics"}
 def probe_port_of(resource: Resource) -> int:
     """Return the probe port of an address, or 0."""
     return _number(resource.private.get(PROBE_PORT)) if resource.type in ADDRESS_TYPES else 0
+
+
+def probe_port_notes(before: Resource | None, after: Resource) -> Iterator[str]:
+    """Yield a warning if a change sets a probe port that an outgoing connection can take."""
+    port = probe_port_of(after)
+    if port >= EPHEMERAL_PORT_MIN and (before is None or port != probe_port_of(before)):
+        yield (
+            f"Resource {after.name!r} fails to start while an outgoing connection uses port {port}. Choose a "
+            f"{PROBE_PORT} below {EPHEMERAL_PORT_MIN}, or reserve it in net.ipv4.ip_local_reserved_ports."
+        )
 
 
 def probe_port_mistakes(config: Config, owner: Config | Resource) -> Iterator[SettingProblem]:

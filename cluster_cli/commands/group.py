@@ -110,7 +110,10 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
             raise CommandFailed(
                 87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
             )
-        resources = templates.find(chosen.argument or "").resources_for(name, values)
+        template = templates.find(chosen.argument or "")
+        resources = template.resources_for(name, values)
+        if any(each.shared for each in template.groups):
+            template.check_shared_groups(name, values, [each["name"] for each in session.call("Group", "status")])
         _require_level_for_subnets(session, resources)
         if "log" not in values:
             resources = [_for_level(session, each) for each in resources]

@@ -270,6 +270,8 @@ def _split_option(arg: str) -> tuple[str, str | None]:
 
 
 def _option_hint(spec: ObjectSpec, keyword: str) -> str:
+    if keyword == "force" and spec.option("withresources"):
+        return "use /delete /withresources to delete its resources too, or /yes to confirm a risky change."
     known = ", ".join(f"/{option.name}" for option in spec.options if not option.windows_only)
     hint = suggestion(keyword, (name for each in spec.options for name in (each.name, *each.aliases)), "/")
     return hint or f"its options are: {known}."

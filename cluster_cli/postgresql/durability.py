@@ -170,7 +170,7 @@ def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[st
             f"Strict mode would block all commits. Synchronous replicas required: {count or 1}, available: {ready}."
         )
     elif after.get("SameSiteOnly") and not before.get("SameSiteOnly") and _distant(database, after):
-        call.require_force("With --same-site, the other site takes over only by /forceleader, which can lose commits.")
+        call.require_force("With --same-site, the other site takes over only by force, which can lose commits.")
     if after.get("SameSiteOnly") and not after.get("Asynchronous") and not _distant(database, after):
         call.session.note("--same-site has no effect until the nodes have different values of the property Site.")
     if count > (available := len(_candidates(database, after))):
@@ -209,14 +209,14 @@ def _show(database: Database, values: Mapping[str, Any]) -> Screen:
     else:
         key = "any" if mode.count else "all"
         title = f"any {mode.count} of the in-sync replicas" if mode.count else "all in-sync replicas"
-        guarantee = ["A failover loses no acknowledged commit."]
+        guarantee = [f"A failover{' within the site' * bool(distant)} loses no acknowledged commit."]
         guarantee += ["A promotion waits until the WAL of enough replicas has been compared."] * bool(mode.count)
         guarantee.append(
             f"Every acknowledged commit is on at least {mode.minimum + 1} nodes. With fewer, commits block."
             if mode.strict
             else "While no replica is in sync, commits are only on the primary."
         )
-        guarantee += ["The replicas in other sites may lack commits, and are promoted only by force."] * bool(distant)
+        guarantee += ["Replicas in other sites may lack commits, and need 'cluster resource promote'."] * bool(distant)
         guarantee += ["Readers on the replicas that a commit has waited for see it at once."] * applies
     nodes = [
         _node(values, each["name"]) | {"role": each["role"], "in_sync": each["in_sync"]} for each in database.nodes

@@ -16,7 +16,7 @@ import itertools
 import re
 import secrets
 import tomllib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -82,6 +82,8 @@ class TemplateGroup:
     online: bool = False
     """The group is brought online at once, because it serves no clients by itself."""
     when: str = ""
+    shared: bool = False
+    """All groups of this template use this one, so it must exist already unless the value of ``when`` is given."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,6 +131,20 @@ class Template:
             group_name = _substituted(one.part.group, known)
             created.append(("Resource", "create", one.name, one.part.type, group_name, False, common, private))
         return groups + created + self._dependencies(parts, known) + wanted
+
+    def check_shared_groups(self, group: str, given: Mapping[str, str], existing: Collection[str]) -> None:
+        """Raise CommandFailed if the values would create a shared group twice, or use one that does not exist."""
+        known = self._complete(group, self._with_mirror_as_disk(given))
+        for shared in (each for each in self.groups if each.shared and each.when):
+            name, creates = _substituted(shared.name, known), bool(known[shared.when])
+            if creates != (name.casefold() in map(str.casefold, existing)):
+                continue
+            tied = (key for key, each in self.values.items() if each.required_with == shared.when)
+            values = " and ".join(f"{each}=" for each in (shared.when, *tied))
+            problem = f"the group {name!r} does not exist yet. To create it too, give {values}"
+            if creates:
+                problem = f"the group {name!r} exists already. To use it, leave out {values}"
+            raise CommandFailed(87, f"Template {self.name}: {problem}.", "bad-argument")
 
     def _expanded(self, part: TemplateResource, known: Mapping[str, str]) -> Iterator[_Planned]:
         """Yield the resources to create from one entry: none, one, or a numbered one for each of several addresses."""

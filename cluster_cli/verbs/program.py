@@ -191,6 +191,8 @@ def run(args: Sequence[str]) -> int:
         return int(line.command.main(words, name, standalone_mode=False, **settings))
     except click.ClickException as problem:
         message = masked_text(problem.format_message().replace("\n\t", " "))  # click lists choices on separate lines.
+        if isinstance(problem, click.NoSuchOption) and problem.option_name in ("--yes", "-y"):
+            message = f"No such option '{problem.option_name}'. This syntax never asks; a risky change needs --force."
         print_failure(f"{message}{'' if message.endswith(('.', '?', ')')) else '.'} See '{name} --help'.")
         return ExitCode.USAGE
     except click.Abort:

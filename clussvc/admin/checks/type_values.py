@@ -34,6 +34,7 @@ from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
 from clussvc.resources.known_types import check_private, find_type
+from clussvc.resources.probe_ports import probe_port_notes
 
 
 def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
@@ -46,6 +47,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
     refusal = mistake_refusal(config, update, notes) or _first_objection(access, config, update, notes, remarks)
     for resource, _ in _changed_resources(config, update):
         notes += effect_notes(config, resource, remarks.get(resource.id, {}))
+        notes += probe_port_notes(config.resources.get(resource.id), resource)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
         notes.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored anyway.")
         return None

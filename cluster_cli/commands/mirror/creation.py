@@ -48,7 +48,11 @@ def check_disks(session: Session, disks: Mapping[str, str], **question: Any) -> 
     """Have each node check its disk. Raises CommandFailed with all problems."""
     session.require_level_2_release()
     found = [session.call("Mirror", "check_disk", node, disk, **question) for node, disk in disks.items()]
-    if problems := [f"On {each['node']}, {problem}" for each in found for problem in each["problems"]]:
+    nodes_with: dict[str, list[str]] = {}
+    for each in found:
+        for problem in each["problems"]:
+            nodes_with.setdefault(problem.rstrip("."), []).append(each["node"])
+    if problems := [f"On {' and '.join(nodes)}, {problem}." for problem, nodes in nodes_with.items()]:
         raise CommandFailed(87, "\n".join(["The disk cannot be mirrored; nothing was changed.", *problems]), "bad-disk")
     return found
 
@@ -64,6 +68,8 @@ def _disks_by_node(text: str, nodes: Sequence[str]) -> dict[str, str]:
         return dict.fromkeys(nodes, entries[0])
     spelled = {each.casefold(): each for each in nodes}
     disks = {spelled.get(node.casefold(), node): disk for node, _, disk in (each.partition("=") for each in entries)}
+    if len(entries) == 2 and len(disks) == 1 and all(disks.values()):
+        raise _bad(f"The node {next(iter(disks))} is named twice. Give one disk on each of two nodes.")
     if len(entries) != 2 or len(disks) != 2 or not all(disk.startswith("/") for disk in disks.values()):
         raise _bad(f"{text!r} does not name the disks of a mirror. Write /dev/sdb, or NODE1=/dev/sdb,NODE2=/dev/sdc.")
     return disks

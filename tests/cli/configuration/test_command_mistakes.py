@@ -219,3 +219,9 @@ def test_rebalance_with_an_option_is_the_command_unless_a_cluster_has_that_name(
 def test_pending_moves_are_described():
     assert describe_pending("move", ["A"], 2) == "1 of 2 groups has not moved yet: A."
     assert describe_pending("online", [*"ABCDEF"], 6) == "6 of 6 groups are not online yet: A, B, C, D, E and 1 more."
+
+
+def test_a_guessed_option_of_confirmation_gets_the_right_one(web):
+    assert "needs --force" in web("config apply c.yaml --yes").stderr
+    assert "/withresources to delete" in web("group WEB /delete /force").output
+    assert 0 == web("group WEB /delete /withresources /yes").exit_code

@@ -85,7 +85,8 @@ def test_each_mirror_has_its_own_port_and_id(run):
     ("line", "cause"),
     [
         ("mirror create G /dev/sdb", "this cluster has 3"),
-        ("mirror create G NODE1=/dev/sdb,node1=/dev/sdc", "does not name the disks"),
+        ("mirror create G NODE1=/dev/sdb,node1=/dev/sdc", "NODE1 is named twice"),
+        ("mirror create G NODE1=/dev/sdb", "does not name the disks"),
         ("mirror create G NODE1=/dev/sdb,NODE9=/dev/sdc", "NODE9"),
         ("mirror create G 'NODE1=/dev/a;b,NODE2=/dev/sdc'", "without spaces or quotes"),
         ("mirror create G NODE1=/dev/sdb,NODE3=/dev/sdb", "On NODE3, /dev/sdb holds data"),
@@ -183,3 +184,20 @@ def test_status_and_metrics_show_the_progress(run, access):
     assert words in run("group show FILES")
     instances = json.loads(run("group show 'FILES Mirror' -o json"))["instances"]
     assert [words] == [each["progress"] for each in instances if "progress" in each]
+
+
+def test_each_problem_of_the_disks_is_one_sentence(run, access):
+    access.replies["NODE1"]["problems"] = ["DRBD is missing", "/dev/sdb holds data"]
+    access.replies["NODE2"]["problems"] = ["DRBD is missing"]
+
+    refusal = run(f"mirror create G {DISKS}", fails=True)
+
+    assert refusal.endswith("On NODE1 and NODE2, DRBD is missing. On NODE1, /dev/sdb holds data.\n")
+
+
+@pytest.mark.usefixtures("files")
+def test_list_lists_even_if_a_group_has_that_name(run):
+    run("group create list")
+
+    assert run("mirror list") == run("mirror list --all")
+    assert ["FILES Disk"] == [each["name"] for each in json.loads(run("mirror list --output json"))]

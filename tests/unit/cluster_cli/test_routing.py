@@ -15,7 +15,7 @@ def test_a_line_that_the_grammar_accepts_keeps_its_meaning():
 
     assert sum(program.split(line).is_complete for line in accepted) > 300, "too few lines look like both syntaxes"
     assert sum(map(routing.is_linux_style, lines)) > 1_000
-    assert [] == [line for line in accepted if routing.is_linux_style(line)]
+    assert {routing.grammar_words(line) for line in accepted if routing.is_linux_style(line)} <= {("mirror", "list")}
     assert [] == [line for line in accepted if routing.grammar_words(line) != words_for_grammar(line)]
 
 
@@ -67,6 +67,7 @@ def test_cluster_exe_syntax(line):
         "status -- group",
         "group move move",
         "group list --",
+        "mirror list",
         "group show -- --online",
         "group show -- /online",
         "res set APP Port=8080",
