@@ -15,19 +15,18 @@ from typing import Final
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.resources.failures import NO_INTERFACE_IN_SUBNET, NOT_IN_SUBNET
 from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import blocked_by, is_optional
 
 LEVEL: Final = 2
 IDLE_DETAIL: Final = "it is an alternative for other nodes"
 """The detail with which the owner reports an idle resource as Offline."""
-_NO_SUBNET: Final = ("has an address in the subnet of", "this node is not in the subnet")
-"""Parts of the errors of :mod:`clussvc.linux.net.expiring_address`."""
 
 
 def is_subnet_missing(problem: str) -> bool:
     """Return whether a failed start or readiness check of an address means that the node lacks its subnet."""
-    return any(each in problem for each in _NO_SUBNET)
+    return NO_INTERFACE_IN_SUBNET in problem or NOT_IN_SUBNET in problem
 
 
 def dispensable(missing: Collection[ResourceId], resources: Sequence[Resource]) -> set[ResourceId]:

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from clussvc.model.config import Resource
-from clussvc.model.resources.failures import FAILS_ALONE, root_cause
+from clussvc.model.resources.failures import FAILS_ALONE, REPLACED, root_cause
 from clussvc.resources.restart_policy import (
     DO_NOT_RESTART,
     RESTART_AND_FAIL_OVER,
@@ -56,13 +56,15 @@ def is_same_cause(one: str, other: str) -> bool:
     return first == second
 
 
-def decide(resource: Resource, *, alone: bool) -> RestartDecision:
+def decide(resource: Resource, *, alone: bool, spare: bool = False) -> RestartDecision:
     """Decide whether a failed check moves its group. An instance describes its own node, so it never does."""
     if resource.instance_of is not None or resource.restart_action != RESTART_AND_FAIL_OVER:
         return RestartDecision(verdict=RestartVerdict.RESTART, because="the check is repeated until it passes")
     if alone:
         return RestartDecision(verdict=RestartVerdict.RESTART, because=FAILS_ALONE)
-    return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because="its group should fail over")
+    return RestartDecision(
+        verdict=RestartVerdict.FAIL_OVER, because=REPLACED if spare else "its group should fail over"
+    )
 
 
 def needs_trial(old: Mapping[str, object], new: Mapping[str, object]) -> bool:

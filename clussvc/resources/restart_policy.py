@@ -22,7 +22,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
-from clussvc.model.resources.failures import FAILS_ALONE
+from clussvc.model.resources.failures import FAILS_ALONE, REPLACED
 
 DO_NOT_RESTART = 0
 RESTART_AND_FAIL_OVER = 2
@@ -95,12 +95,20 @@ class RestartBackoff:
 
 
 def decide(
-    *, action: int, threshold: int, period_ms: int, restarts_ms: Sequence[int], now_ms: int, alone: bool = False
+    *,
+    action: int,
+    threshold: int,
+    period_ms: int,
+    restarts_ms: Sequence[int],
+    now_ms: int,
+    alone: bool = False,
+    spare: bool = False,
 ) -> RestartDecision:
     """Decide what follows a failure at ``now_ms``. ``restarts_ms`` are the times of earlier restarts on this node.
 
     ``alone`` means that the resource is new or was just changed and cannot start, and that a failover would disrupt
-    other resources.
+    other resources. ``spare`` means that another alternative replaces it; the owner then withholds the failover request
+    for as long as that one works.
     """
     if action == DO_NOT_RESTART:
         return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because="its RestartAction is 0, do not restart")
@@ -112,7 +120,8 @@ def decide(
         because = f"{window}; {FAILS_ALONE}"
         return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because=because)
     if action == RESTART_AND_FAIL_OVER:
-        return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because=f"{window}, so its group should fail over")
+        because = f"{window}; {REPLACED}" if spare else f"{window}, so its group should fail over"
+        return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because=because)
     return RestartDecision(
         verdict=RestartVerdict.STAY_FAILED, because=f"{window}, and its RestartAction is 1, so the group stays"
     )

@@ -157,8 +157,12 @@ class LocalResource:
         if self.state is not ResourceState.FAILED:
             self.state = ResourceState.OFFLINE_PENDING
 
-    def handle_report(self, report: ResourceReported, resource: Resource, now_ms: int, *, alone: bool = False) -> None:
-        """Apply a report from the monitor. With ``alone``, a failed start does not make the group fail over."""
+    def handle_report(
+        self, report: ResourceReported, resource: Resource, now_ms: int, *, alone: bool = False, spare: bool = False
+    ) -> None:
+        """Apply a report from the monitor. With ``alone``, a failed start does not make the group fail over. ``spare``
+        means that another alternative replaces the resource.
+        """
         if report.epoch != self.epoch:
             return
         match report.state:
@@ -177,7 +181,12 @@ class LocalResource:
                     if started:
                         self.mark_stable()
                     self.fail(
-                        report.detail, resource, now_ms, terminated=report.terminated, alone=alone and not started
+                        report.detail,
+                        resource,
+                        now_ms,
+                        terminated=report.terminated,
+                        alone=alone and not started,
+                        spare=spare,
                     )
                 elif report.terminated:
                     # It failed while stopping; all that matters is that it is gone.
@@ -196,7 +205,16 @@ class LocalResource:
         """Mark the resource as proven after a run that started successfully, unless it was changed during that run."""
         self.unproven = self.unproven and self.changed_running_ms is not None
 
-    def fail(self, detail: str, resource: Resource, now_ms: int, *, terminated: bool, alone: bool = False) -> None:
+    def fail(
+        self,
+        detail: str,
+        resource: Resource,
+        now_ms: int,
+        *,
+        terminated: bool,
+        alone: bool = False,
+        spare: bool = False,
+    ) -> None:
         """Record a failure and apply the restart policy."""
         detail = detail[:DETAIL_LENGTH_MAX]
         was_online = self.state is ResourceState.ONLINE
@@ -206,13 +224,13 @@ class LocalResource:
         self.dirty = not terminated
         self.terminating = False
         if check_policy.applies_to(resource):
-            self._retry_check(resource, now_ms, alone=alone)
+            self._retry_check(resource, now_ms, alone=alone, spare=spare)
         else:
-            self._apply_restart_policy(detail, resource, now_ms, alone=alone)
+            self._apply_restart_policy(detail, resource, now_ms, alone=alone, spare=spare)
         if not self.dirty:
             self._after_failure()
 
-    def _apply_restart_policy(self, detail: str, resource: Resource, now_ms: int, *, alone: bool) -> None:
+    def _apply_restart_policy(self, detail: str, resource: Resource, now_ms: int, *, alone: bool, spare: bool) -> None:
         decision = restart_policy.decide(
             action=resource.restart_action,
             threshold=resource.restart_threshold,
@@ -220,6 +238,7 @@ class LocalResource:
             restarts_ms=self.restarts_ms,
             now_ms=now_ms,
             alone=alone,
+            spare=spare,
         )
         because = decision.because
         if decision.verdict is RestartVerdict.RESTART:
@@ -241,9 +260,9 @@ class LocalResource:
                 self.escalated = self.wants_failover
         self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
 
-    def _retry_check(self, resource: Resource, now_ms: int, *, alone: bool) -> None:
+    def _retry_check(self, resource: Resource, now_ms: int, *, alone: bool, spare: bool) -> None:
         """Schedule the next attempt of a health check. Only the first of consecutive failures is recorded."""
-        decision, known = check_policy.decide(resource, alone=alone), self.check_failure
+        decision, known = check_policy.decide(resource, alone=alone, spare=spare), self.check_failure
         detail, pause_ms = root_cause(self.detail), check_policy.interval_ms(resource)
         if known is None:
             self.restarts_ms = [*self.restarts_ms, now_ms][-check_policy.FLAPS :]

@@ -113,12 +113,25 @@ class Sequencer:
                 local.abandon_start(terminated=report.terminated)
                 return
         alone = report.state is ResourceState.FAILED and self._fails_alone(resource)
-        local.handle_report(report, resource, now_ms, alone=alone)
+        local.handle_report(report, resource, now_ms, alone=alone, spare=self._is_spare(resource))
 
     def _idle(self) -> set[ResourceId]:
         """Return the alternatives that this node does not use. If it lacks all their subnets, they fail as usual."""
         lacking = {key for key, local in self.locals.items() if local.lacks_subnet}
-        return dispensable(lacking | self._not_allowed, self._choosing) | self._not_allowed
+        return self._dispensable(lacking | self._not_allowed) | self._not_allowed
+
+    def _dispensable(self, missing: set[ResourceId]) -> set[ResourceId]:
+        """Return the missing alternatives that the group can do without. A stopped resource does not require one."""
+        return dispensable(missing, [each for each in self._choosing if each.persistent_state or each.alternatives])
+
+    def _lost(self) -> set[ResourceId]:
+        """Return the resources that cannot replace a failed alternative."""
+        lost = {key for key, local in self.locals.items() if local.idle or local.stays_failed or local.escalated}
+        return lost | {each.id for each in self._choosing if not each.persistent_state}
+
+    def _is_spare(self, resource: Resource) -> bool:
+        """Return whether another alternative would replace this resource if it failed."""
+        return bool(self._choosing) and resource.id in self._dispensable(self._lost() | {resource.id})
 
     def _fails_alone(self, resource: Resource) -> bool:
         members = [each for each in self._last_definitions.values() if each.id in self.locals]
@@ -131,7 +144,7 @@ class Sequencer:
             return
         if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
             alone = local.state is ResourceState.ONLINE_PENDING and self._fails_alone(resource)
-            local.fail(reason, resource, now_ms, terminated=False, alone=alone)
+            local.fail(reason, resource, now_ms, terminated=False, alone=alone, spare=self._is_spare(resource))
         local.begin_terminate(local.epoch)
 
     def step(
@@ -217,7 +230,8 @@ class Sequencer:
             if local.fail_ticket != resource.fail_ticket:
                 local.fail_ticket = resource.fail_ticket
                 if local.state is ResourceState.ONLINE:
-                    local.fail("an administrator forced it to fail", resource, now_ms, terminated=False)
+                    spare = self._is_spare(resource)
+                    local.fail("an administrator forced it to fail", resource, now_ms, terminated=False, spare=spare)
             if (local.stays_failed or local.start_at_ms is not None) and not resource.persistent_state:
                 # The resource is no longer wanted online, so clear its failure. It becomes Offline and stays so.
                 local.reset_failures()
@@ -240,9 +254,7 @@ class Sequencer:
             local.idle = key in idle
             if local.idle:
                 local.reset_failures()
-        lost = {key for key, local in self.locals.items() if local.idle or local.stays_failed or local.escalated}
-        lost |= {each.id for each in resources if not each.persistent_state}
-        spare = dispensable(lost, self._choosing) | idle
+        spare = self._dispensable(self._lost()) | idle
         step.failover_requests = [each for each in step.failover_requests if each.resource not in spare]
 
     def _time_start(self, wanted: set[ResourceId], starting: set[ResourceId], now_ms: int) -> None:

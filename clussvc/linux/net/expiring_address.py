@@ -18,6 +18,7 @@ from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.linux.net.rtnetlink import Address, Link, Route
 from clussvc.linux.syscalls import boottime_s
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.failures import NO_INTERFACE_IN_SUBNET, NOT_IN_SUBNET
 
 LIFETIME_S: Final = 3
 """How long the kernel keeps the address after the last extension. It counts in whole seconds."""
@@ -114,7 +115,7 @@ def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: in
     if choice is None and not named:
         raise ClusterError(
             "no-interface",
-            f"no network interface of this node has an address in the subnet of {address}:"
+            f"no network interface of this node {NO_INTERFACE_IN_SUBNET} {address}:"
             " give the node an address there, or run the group on nodes that have one. Name the interface in the"
             " property Network only if that subnet is on its segment and no node has an address in it. If a router or a"
             f" load balancer delivers the address, use the prefix length {address.max_prefixlen}",
@@ -162,6 +163,6 @@ def check_peers_stay_reachable(
             raise ClusterError(
                 "prefix-covers-node",
                 f"{address}/{choice.prefix} on {choice.link.name} would cut this node off from {name} ({peer}), because"
-                f" this node is not in the subnet {subnet}. Run the group on nodes in that subnet, or choose an address"
+                f" {NOT_IN_SUBNET} {subnet}. Run the group on nodes in that subnet, or choose an address"
                 " in a subnet in which no node has an address",
             )

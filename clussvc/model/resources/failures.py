@@ -14,6 +14,13 @@ IGNORED_FAILURE: Final = "(ignored failure)"
 FAILS_ALONE: Final = "it is new or changed and has not run yet, so its failure causes no failover"
 """Part of the restart decision for a resource that stays failed without affecting its group."""
 
+REPLACED: Final = "its group stays as long as another alternative works"
+"""Part of the restart decision for a failed alternative in an "or" dependency."""
+
+NO_INTERFACE_IN_SUBNET: Final = "has an address in the subnet of"
+NOT_IN_SUBNET: Final = "this node is not in the subnet"
+"""Parts of the errors of an address whose subnet the node lacks. Monitors and readiness checks report only texts."""
+
 _OPERATIONS: Final = (
     ("online failed: ", "start"),
     ("online did not return", "start"),

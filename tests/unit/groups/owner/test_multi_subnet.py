@@ -103,3 +103,20 @@ def test_address_that_never_ran_still_causes_a_failover():
     lacks_subnet(bench, "b")
     bench.fails("a")
     assert failovers(bench) == ["a"]
+
+
+def test_stopped_resource_that_needs_a_foreign_address_does_not_disturb_the_group(serving):
+    serving.resources["new"] = one("new", "a", "b", persistent_state=False)
+    assert serving.step() == []
+    assert serving.sequencer.locals["b"].reported_state == IDLE
+
+
+def test_only_the_last_local_address_announces_a_failover():
+    bench = make_bench()
+    lacks_subnet(bench, "c")
+    bench.online("a", "b", "name")
+    bench.fails("a")
+    bench.fails("b")
+    spare, last = (bench.sequencer.locals[each] for each in "ab")
+    assert "its group stays" in spare.detail and "its group stays" in spare.untold[0].because
+    assert "should fail over" in last.detail
