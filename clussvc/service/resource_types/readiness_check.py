@@ -45,6 +45,14 @@ def _link_faults(node: Node) -> tuple[str, ...]:
     return tuple(each.trouble for each in node.interfaces)
 
 
+def _shortened(reason: str) -> str:
+    """Cut a long reason after its last complete sentence, or else between two words."""
+    if len(reason) <= REASON_LENGTH_MAX:
+        return reason
+    kept = reason[: REASON_LENGTH_MAX - len(" [...]")]
+    return kept.rpartition(". ")[0] or f"{kept.rpartition(' ')[0] or kept} [...]"
+
+
 class ReadinessChecker:
     """The readiness check of one node. ``start`` and ``stop`` may be called once each."""
 
@@ -139,13 +147,18 @@ class ReadinessChecker:
         kept = {each.id: own.unready[each.id] for each in unresolved if each.state not in idle}
         concerned = [*(each for each in unresolved if each.state in idle), *self._candidates(config)]
         questions = [(each.type, readiness_values(config, each, self._node)) for each in concerned]
-        checked = own.incarnation, [(each.id, each.alternatives) for each in concerned], questions, kept
+        checked = (
+            own.incarnation,
+            [(each.id, each.depends_on, each.alternatives) for each in concerned],
+            questions,
+            kept,
+        )
         if checked == self._checked and time.monotonic() < self._checked_s + self._round_s:
             return
         answers = self._ready(questions)
         unused = idle_if_owned(config, self._node, dict(zip((each.id for each in concerned), answers, strict=True)))
         unready = kept | {
-            each.id: naming_node("; ".join(problems), own.name)[:REASON_LENGTH_MAX]
+            each.id: _shortened(naming_node("; ".join(problems), own.name))
             for each, problems in zip(concerned, answers, strict=True)
             if problems and each.id not in unused
         }

@@ -132,3 +132,14 @@ def test_a_reconnected_link_is_checked_without_the_usual_delay(world):
         assert said.get(timeout=20).resources == {}
     finally:
         checker.stop()
+
+
+def test_a_long_reason_is_cut_between_words(world):
+    checker = ReadinessChecker(
+        N1,
+        ready=lambda questions: [("delivers " * 50,) for _ in questions],
+        config=lambda: world.config,
+        execute=lambda update: world.send(update).refusal,
+    )
+    checker._round(world.config)
+    assert world.node(N1).unready[APP].endswith(" delivers [...]")
