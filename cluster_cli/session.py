@@ -148,8 +148,10 @@ class Session:
             self.assess([(object_, method, *args, kwargs)])
         self._with_reason(self.client.change, object_, method, *args, **kwargs)
 
-    def assess(self, changes: Sequence[Sequence[Any]]) -> None:
-        """Query the impact of changes, and act on their risks. Each change ends with its keyword arguments."""
+    def assess(self, changes: Sequence[Sequence[Any]], *, only: str = "") -> None:
+        """Query the impact of changes, and act on their risks, or ``only`` on those with that code. Each change ends
+        with its keyword arguments.
+        """
         if self.on_risk == "proceed":
             return
         if not self.has_impact:
@@ -160,7 +162,8 @@ class Session:
             found = self.client.call("Configuration", "suppose", _for_preview(changes))
         except CommandRefused:
             return  # The change itself is refused for the same reason, in its own words.
-        self.accept_risks(impact.risks(found["impact"]))
+        warnings = [each for each in found["impact"]["warnings"] if only in ("", each["code"])]
+        self.accept_risks(impact.risks({"warnings": warnings}))
 
     def accept_risks(self, risks: Sequence[str]) -> None:
         """Warn, ask or refuse, according to ``on_risk``. Raises CommandFailed unless the change may be made."""

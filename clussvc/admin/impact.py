@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from clussvc.admin.checks.addresses import foreign_address_warning
 from clussvc.admin.checks.restarts import restart_cautions
+from clussvc.admin.checks.subnets import subnet_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid
 from clussvc.admin.views.dto import Plain
 from clussvc.codec import to_plain
@@ -50,6 +51,7 @@ def consequences(
     more += [each for node in drained for each in _staying(access, before, node)]
     more += restart_cautions(access, before, after)
     more += [*_foreign_addresses(before, after), *_groups_named_like_nodes(before, after)]
+    more += subnet_cautions(before, after)
     what_if = compared.projection.what_if
     if what_if.holds:
         what_if = replace(what_if, doubts=tuple(readiness_warnings(before, checked.config)))

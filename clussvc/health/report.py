@@ -22,8 +22,9 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.mirrors import PROGRESS_MARK
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
 from clussvc.model.resources.resource_type import claimed
-from clussvc.model.sites import site_of
+from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
+from clussvc.resources.alternatives import is_idle
 from clussvc.resources.known_types import find_type
 
 Plain = dict[str, Any]
@@ -87,7 +88,7 @@ def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> Plain
         "state": found.node_state(node).value,
         "health": found.node_health(node).value,
         "addresses": list(node.addresses),
-        "site": site_of(node),
+        "site": displayed_site(found.config, node),
         "groups": groups if found.is_current else 0,
         "capacity": capacity_rows(usage, node.id) if found.is_current else [],
     }
@@ -206,10 +207,12 @@ def _since_ms(resources: Iterable[Resource]) -> int:
 
 
 def _addresses(found: Assessment, group: Group) -> Plain:
-    """Return the group's addresses, apart from those that it gets only with a restart."""
+    """Return the group's addresses, apart from those of other subnets and those that it gets only with a restart."""
     config = found.config
     configured, in_use = [], []
     for resource in config.resources_of(group.id):
+        if is_idle(resource):
+            continue
         parameter = ADDRESS_PARAMETERS.get(agent_type(resource.private)) if resource.type == OCF_TYPE else None
         for name in (name for name in resource.private if name.casefold() == parameter):
             configured.append(str(resource.private[name]))

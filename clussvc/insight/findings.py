@@ -17,6 +17,7 @@ from clussvc.model.resources.failures import naming_node
 from clussvc.model.service_log.lines import format_duration, stamp
 from clussvc.model.settings import Timing
 from clussvc.model.states import InterfaceState
+from clussvc.resources.alternatives import is_subnet_missing
 
 PASS, WARNING, FAIL = "pass", "warning", "fail"
 FREE_MB_MIN: Final = 500
@@ -37,8 +38,11 @@ class Finding:
     remedy: str = ""
 
 
-def group_findings(answers: Answers) -> Iterator[Finding]:
-    """Report whether every resource can run on each of its possible owners."""
+def group_findings(answers: Answers, subnet_remedies: Mapping[str, str] | None = None) -> Iterator[Finding]:
+    """Report whether every resource can run on each of its possible owners.
+
+    ``subnet_remedies`` replace the usual remedy for these addresses on a node that lacks their subnet.
+    """
     fingerprints: dict[str, dict[str, list[str]]] = {}
     for node, answer in answers.items():
         if "silent" in answer:
@@ -48,6 +52,8 @@ def group_findings(answers: Answers) -> Iterator[Finding]:
             continue
         for name, problems in answer["problems"].items():
             remedy = f'Fix that, or remove the node from the possible owners: cluster res "{name}" /removeowner:{node}'
+            if subnet_remedies and any(map(is_subnet_missing, problems)):
+                remedy = subnet_remedies.get(name, remedy)
             reason = naming_node("; ".join(problems), node).rstrip(".")
             yield Finding(FAIL, "groups", f"{name} cannot run on {node}: {reason}.", remedy)
         if late := answer.get("unchecked"):

@@ -39,6 +39,12 @@ def site_names(config: Config) -> list[str]:
     return list(found.values())
 
 
+def displayed_site(config: Config, node: Node) -> str:
+    """Return the node's site, spelled as on the first node of that site."""
+    site = site_of(node)
+    return site and next((each for each in site_names(config) if each.casefold() == site.casefold()), site)
+
+
 def preferred_site_of(config: Config, group: Group) -> str:
     """Return the group's PreferredSite, else the cluster's, else an empty text.
 

@@ -119,6 +119,7 @@ def _disable(invocation: Invocation, session: Session, name: str) -> Screen:
 
 
 def _change_dependency(session: Session, name: str, provider: str, *, add: bool) -> Screen:
+    _confirm_subnets(session, [("Resource", "add_dependency" if add else "remove_dependency", name, provider)])
     if add:
         session.progress(f"Making resource '{name}' depend on resource '{provider}'...\n")
         session.change("Resource", "add_dependency", name, provider)
@@ -126,6 +127,13 @@ def _change_dependency(session: Session, name: str, provider: str, *, add: bool)
         session.progress(f"Removing the dependency of resource '{name}' on resource '{provider}'...\n")
         session.change("Resource", "remove_dependency", name, provider)
     return _dependencies(session, name)
+
+
+def _confirm_subnets(session: Session, changes: Sequence[Sequence[str]]) -> None:
+    """Require a confirmation if these dependency changes take nodes away from a multi-subnet group."""
+    if changes and not session.whatif:
+        session.refuse_unconfirmed_risks()
+        session.assess([(*each, {}) for each in changes], only="subnet-dependency")
 
 
 def _change_owner(session: Session, name: str, node: str, *, add: bool) -> Screen:
@@ -314,6 +322,7 @@ def _set_dependencies(session: Session, name: str, expression: str) -> Screen:
     changes = [("Resource", method, name, each) for method, some in steps for each in sorted(some)]
     if sets[1:] or _alternatives(session, name):
         changes.append(("Resource", "set_alternatives", name, expression))
+    _confirm_subnets(session, changes)
     session.change_many(changes)
     return _dependencies(session, name)
 

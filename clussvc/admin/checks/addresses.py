@@ -9,7 +9,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
 from clussvc.membership.connectivity import subnet_of, subnets
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config, Node, Resource
 from clussvc.model.reports import Report, bad_property
 from clussvc.resources.value_rules import prefix_length
 
@@ -88,7 +88,11 @@ def node_refusal(config: Config, name: str, addresses: tuple[str, ...], port: in
 
 
 def address_notes(config: Config, resource: Resource) -> list[str]:
-    """Return a warning if the resource's SubnetMask or PrefixLength differs from that of the nodes' subnet."""
+    """Return a warning if the resource's SubnetMask or PrefixLength differs from that of the nodes' subnet, or if an
+    address in a routed cluster is in none of the subnets.
+    """
+    if is_routed(config) and (warning := foreign_address_warning(config, resource)):
+        return [warning]
     address = _address(resource)
     subnet = _subnet(config, address) if address is not None else None
     if subnet is None or has_host_prefix(resource) or _configured_prefix(resource) in (None, subnet.prefixlen):
@@ -114,6 +118,20 @@ def foreign_address_warning(config: Config, resource: Resource) -> str:
         f"The address {address} of {resource.name} is on none of the cluster's networks ({', '.join(sorted(known))}). "
         "It can come online only on a node that has another address in the same subnet."
     )
+
+
+def is_routed(config: Config) -> bool:
+    """Return whether one of the cluster's networks consists of several subnets."""
+    return any(len(subnets(config, network)) > 1 for network in config.all_networks)
+
+
+def is_outside_subnets_of(config: Config, resource: Resource, node: Node) -> bool:
+    """Return whether the resource is an address that needs a subnet which only other nodes have reported."""
+    address = _address(resource)
+    if address is None or resource.private.get("Network") or has_host_prefix(resource):
+        return False
+    own = [found for each in node.interfaces if each.prefix and (found := subnet_of(each.address, each.prefix))]
+    return bool(own) and _subnet(config, address) is not None and not any(address in each for each in own)
 
 
 def has_host_prefix(resource: Resource) -> bool:

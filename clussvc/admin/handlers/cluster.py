@@ -57,6 +57,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
+from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.model.witness import Witness
@@ -380,7 +381,11 @@ class ClusterHandler(Handler):
             config = quorum_checks.config_with_access(self.access)
             checked = check_all(self.access, config) if check_now else Checked(config=config)
             found = tolerates_failure(config, kind, now_ms=self._wall_ms(), checked=checked.config)
-            return replace(found, unchecked=checked.unchecked)
+            unchecked = checked.unchecked
+            without = [each.name for each in config.nodes.values() if not site_of(each)]
+            if kind == "site" and 0 < len(without) < len(config.nodes):
+                unchecked += (f"Not checked, because they have no Site: {', '.join(without)}.",)
+            return replace(found, unchecked=unchecked)
 
         return tolerance(assess(self.config, self.access.view()), analyze)
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.probes import find_adoption, with_probes
+from clussvc.admin.checks.subnets import address_findings, dependency_remedies
 from clussvc.admin.checks.targets import check_others, recheck_unready, with_answers, without_resolved
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler, Refused, query
@@ -294,9 +295,10 @@ class InsightHandler(Handler):
     def _findings(self, groups: list[str], ready: findings.Answers | None = None) -> list[Finding]:
         wanted = [self.group(each).id for each in groups]
         ready = ready or self.access.inquire({"topic": "ready", "groups": with_replica_groups(self.config, wanted)})
-        found = list(findings.group_findings(ready))
+        found = list(findings.group_findings(ready, dependency_remedies(self.config)))
         found = with_probes(self.access, wanted, found)
         found += property_findings(self.config, wanted)
+        found += address_findings(self.config, wanted)
         found += suspension_findings(
             self.config, wanted, self.access.inquire({"topic": "suspension", "groups": wanted})
         )

@@ -43,7 +43,7 @@ class NodeHandler(Handler):
         wall_ms = time.time_ns() // 1_000_000
         ties = {view.node: [view.tie] if view.tie else tie_warnings(self.config)}
         return [
-            dto.node_of(node, view)
+            dto.node_of(self.config, node, view)
             | (own if node.id == view.node else {})
             | {"notes": [*fencing.node_notes(self.config, node, wall_ms), *dto.node_problems(node, view)]}
             | ({"quorum_warnings": ties[node.id]} if ties.get(node.id) else {})
@@ -53,7 +53,7 @@ class NodeHandler(Handler):
     @query()
     def local(self) -> Plain:
         """Return the node that answers the call."""
-        return dto.node_of(self.node(None), self.access.view())
+        return dto.node_of(self.config, self.node(None), self.access.view())
 
     @query()
     def capacity(self, name: str | None = None) -> list[Plain]:

@@ -31,7 +31,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.settings import base_timing, disk_timing
-from clussvc.model.sites import site_of
+from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.model.wording import plain_wording
@@ -159,7 +159,7 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
     }
 
 
-def node_of(node: Node, view: LiveView) -> Plain:
+def node_of(config: Config, node: Node, view: LiveView) -> Plain:
     """Describe a node."""
     peer, state = view.peers.get(node.id), node_state(node, view)
     return {
@@ -169,7 +169,7 @@ def node_of(node: Node, view: LiveView) -> Plain:
         "state_number": state.number,
         "voter": node.voter,
         "weight": node.weight,
-        "site": site_of(node),
+        "site": displayed_site(config, node),
         "stopping": node.stopping,
         "drained": len(node.drained),
         "incarnation": node.incarnation,

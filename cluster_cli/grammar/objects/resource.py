@@ -93,7 +93,17 @@ RESOURCE = ObjectSpec(
         ),
         OptionSpec(
             name="yes", modifier=True, help="Do not ask for confirmation. With /forceleader: accept the loss of data."
-        ).of("forceleader", "delete", "offline", "disable", "properties", harmless=True),
+        ).of(
+            "forceleader",
+            "delete",
+            "offline",
+            "disable",
+            "properties",
+            "adddependency",
+            "removedependency",
+            "setdependency",
+            harmless=True,
+        ),
         OptionSpec(
             name="listdependencies",
             aliases=("listdep",),

@@ -118,3 +118,13 @@ def test_a_document_sets_sites_and_preferences_together(run, access, tmp_path):
     group, node = config.group_named("G"), config.node_named("NODE2")
     assert (config.preferred_site, node.site, node.weight) == ("North", "South", 0)
     assert (group.preferred_site, group.site_failover) == ("South", "manual")
+
+
+def test_a_site_is_listed_with_one_spelling(run, sites):
+    assert "north" not in run("node list --all")
+
+
+def test_the_simulation_of_any_site_names_nodes_without_one(run, access):
+    run("node NODE1 /prop Site=North")
+    run("node NODE2 /prop Site=South")
+    assert "Not checked, because they have no Site: NODE3." in run("simulate any site down")

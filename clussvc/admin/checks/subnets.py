@@ -1,0 +1,90 @@
+"""Checks of multi-subnet groups: every address is in a subnet of some node, and every dependent uses "or"."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence, Set
+
+from clussvc.admin.checks.addresses import foreign_address_warning, is_outside_subnets_of, is_routed
+from clussvc.groups.impact.values import Caution
+from clussvc.insight.findings import WARNING, Finding
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.resources.dependency_expression import format_expression
+from clussvc.resources.alternatives import LEVEL, dispensable, not_allowed_on
+from clussvc.resources.dependency import is_optional
+
+
+def subnet_cautions(before: Config, after: Config) -> Iterator[Caution]:
+    """Warn if changed dependencies make a multi-subnet group need an address that some of its nodes cannot have."""
+    if after.level < LEVEL:
+        return
+    choosing = (each for config in (before, after) for each in config.resources.values() if each.alternatives)
+    for group in dict.fromkeys(each.group for each in choosing if each.instance_of is None):
+        if group not in before.groups or group not in after.groups:
+            continue
+        old, new = list(before.resources_of(group)), list(after.resources_of(group))
+        if _dependencies(old) == _dependencies(new):
+            continue
+        # An address that loses its dependents is still started.
+        started = _providers(old) & {each.id for each in new if each.persistent_state}
+        could, can = _usable_nodes(before, old, _providers(old)), _usable_nodes(after, new, _providers(new) | started)
+        if lost := [node.name for key, node in after.nodes.items() if key in could - can]:
+            where = f"could no longer run on {', '.join(lost)}" if can else "could not run on any node"
+            text = f"Group {after.groups[group].name} {where}, because it would need an address of another subnet."
+            expression = _either_address(before, old) or _either_address(after, new)
+            remedy = f' Set the dependency to "{expression}".' if expression else ""
+            yield Caution(code="subnet-dependency", text=text + remedy, risky=True)
+
+
+def dependency_remedies(config: Config) -> dict[str, str]:
+    """Return a remedy for each alternative address, by name, that another resource requires without "or"."""
+    found = {}
+    for group in {each.group for each in config.resources.values() if each.alternatives and config.level >= LEVEL}:
+        members = list(config.resources_of(group))
+        for address in _alternative_addresses(config, members):
+            strict = [one.name for one in members if address.id in one.depends_on and not is_optional(one, address.id)]
+            if strict:
+                expression = _either_address(config, members)
+                found[address.name] = f'Use "{expression}" in the dependency of {", ".join(strict)}.'
+    return found
+
+
+def address_findings(config: Config, groups: Sequence[GroupId]) -> Iterator[Finding]:
+    """Report the addresses of a routed cluster that are in none of its subnets. No ``groups`` means all of them."""
+    for each in config.resources.values() if is_routed(config) else ():
+        wanted = each.instance_of is None and (not groups or each.group in groups)
+        if wanted and (text := foreign_address_warning(config, each)):
+            yield Finding(WARNING, "groups", text, "Correct its Address if it is mistyped.")
+
+
+def _dependencies(members: Sequence[Resource]) -> dict[ResourceId, object]:
+    return {each.id: (each.depends_on, each.alternatives) for each in members if each.depends_on}
+
+
+def _providers(members: Sequence[Resource]) -> set[ResourceId]:
+    return {one for each in members for one in each.depends_on}
+
+
+def _usable_nodes(config: Config, members: Sequence[Resource], used: Set[ResourceId]) -> set[NodeId]:
+    """Return the nodes on which the group can do without those ``used`` addresses that are in other subnets."""
+    found: set[NodeId] = set()
+    for node in config.nodes.values():
+        lacking = {each.id for each in members if each.id in used and is_outside_subnets_of(config, each, node)}
+        if lacking <= dispensable(lacking | not_allowed_on(node.id, members), members):
+            found.add(node.id)
+    return found
+
+
+def _alternative_addresses(config: Config, members: Sequence[Resource]) -> list[Resource]:
+    """Return the alternatives that are addresses which some node cannot have."""
+    optional = {one for each in members for one in each.depends_on if is_optional(each, one)}
+    return [
+        each
+        for each in members
+        if each.id in optional and any(is_outside_subnets_of(config, each, node) for node in config.nodes.values())
+    ]
+
+
+def _either_address(config: Config, members: Sequence[Resource]) -> str:
+    names = sorted(each.name for each in _alternative_addresses(config, members))
+    return format_expression([name] for name in names) if names[1:] else ""
