@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.global_update.apply.quorum.access import report_quorum_access
+from clussvc.global_update.updates import ReportQuorumAccess
 from cluster_cli.commands.cluster import _witness_state
 from tests.cli.test_linux_style import access, run
 
@@ -75,3 +77,12 @@ def test_the_state_depends_on_the_access_of_the_voters(problems, is_open, state)
     data = {"voters": ["A", "B"], "witness_open": is_open, "seen_by": dict(zip("ABC", problems, strict=True))}
 
     assert _witness_state(data).startswith(state)
+
+
+def test_the_loss_and_the_return_of_the_witness_have_event_ids(run, access):
+    run(SET)
+
+    lost = report_quorum_access(access.config(), ReportQuorumAccess(node=2, trouble=REJECTED))
+    back = report_quorum_access(lost.config, ReportQuorumAccess(node=2, trouble=""))
+
+    assert [1562, 1561] == [each.event_id for each in (*lost.records, *back.records)]

@@ -29,6 +29,7 @@ def report_quorum_access(config: Config, update: ReportQuorumAccess) -> Result:
         kind="node",
         subject=node.name,
         because="the node checked it",
+        event_id=0 if config.quorum.on_disk else 1562 if update.trouble else 1561,
         severity=Severity.WARNING if update.trouble else Severity.INFORMATION,
         node=node.name,
     )

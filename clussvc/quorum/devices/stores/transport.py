@@ -26,6 +26,7 @@ from typing import Final
 from clussvc.linux.connection_table import shut_down
 from clussvc.model.errors import ClusterError
 from clussvc.model.witness_url import StoreLocation
+from clussvc.quorum.devices.stores.connecting import connect_to_any
 
 TIMEOUT_S: Final = 2.5
 """Default deadline of one request, including its second attempt."""
@@ -176,7 +177,7 @@ class Transport:
     def _connect(self) -> http.client.HTTPConnection:
         location = self._location
         context = self._tls_context() if location.tls else None
-        sock = socket.create_connection((location.host, location.port), self._timeout_s)
+        sock = connect_to_any(location.host, location.port, self._timeout_s)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if context is not None:
             sock = context.wrap_socket(sock, server_hostname=location.host)
