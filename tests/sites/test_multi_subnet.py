@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.cluster import Cluster, CommandFailed
 from cluster_cli.lab.lab import CLIENT_ADDRESS, eventually
 from cluster_cli.lab.routed import RoutedLab
 from tests.lab.dns_server import KEY, NameServer
@@ -82,6 +82,23 @@ def test_foreign_addresses_count_for_nothing(site):
     assert site.health() == "ok"
     assert "failed" not in site.command("events", "/object:WEB IP 2")
     assert "not used on NODE1" in site.command("explain", "WEB IP 2")
+    status = site.lab[1].cluster("status").stdout
+    assert ADDRESSES["NODE1"] in status and ADDRESSES["NODE2"] not in status
+
+
+def test_wrong_dependency_of_a_stopped_resource_does_not_disturb_the_group(site):
+    site.create(ADDRESSES.values())
+    site.command("res", "WEB Program", "/online", "/wait:60")
+    wrong = ("res", "Name", "/setdep:[WEB IP 1] and [WEB IP 2]")
+    with pytest.raises(CommandFailed, match="could not run on any node"):
+        site.command(*wrong)
+
+    site.command(*wrong, "/yes")
+
+    assert "in the dependency of Name" in site.lab[1].cluster("validate", "WEB").stdout
+    states = site.cluster.resource_states(on=site.lab[1])
+    assert [states[each] for each in ("WEB Program", "WEB IP 1", "WEB IP 2")] == ["Online", "Online", "Offline"]
+    assert "failed" not in site.command("events", "/object:WEB IP 2")
 
 
 def test_group_fails_over_when_its_local_address_fails_for_good(site):
