@@ -7,7 +7,7 @@ from functools import partial
 
 from clussvc.health.model import Health, Problem, Situation, command
 from clussvc.health.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
-from clussvc.health.two_nodes import lost_peer, survivor_advice
+from clussvc.health.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
 from clussvc.model.config import Node
 from clussvc.model.maintenance_mode import maintenance_target
@@ -31,7 +31,7 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
             code="quorum-tie",
             health=Health.DEGRADED,
             summary=f"{config.node_name(view.node)} keeps its groups running, but can change nothing",
-            cause=masked_text(view.tie),
+            cause=masked_text(tie_cause(view)),
             next_step=survivor_advice(config, view, peer),
         )
     if is_current(view):
@@ -54,6 +54,7 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
     silent = [key for key, peer in view.peers.items() if peer.silent_ms is None or peer.silent_ms > limit_ms]
     missing = [config.nodes[key] for key in sorted(silent) if key in config.nodes]
     device = view.disk_problem or view.witness_problem
+    has_advice = peer is not None and (bool(view.tie) or not was_stopped(peer))
     yield problem(
         code="no-quorum",
         health=Health.FAILED,
@@ -63,10 +64,10 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
                 f"it has {view.votes_held} of {view.votes_needed} required votes",
                 *_describe_missing(situation, missing),
                 *([masked_text(device)] if device else []),
-                *([masked_text(view.tie)] if view.tie else []),
+                *([masked_text(tie_cause(view))] if view.tie else []),
             ]
         ),
-        next_step=survivor_advice(config, view, peer) if peer and not was_stopped(peer) else _restore_quorum(missing),
+        next_step=survivor_advice(config, view, peer) if has_advice and peer else _restore_quorum(missing),
     )
 
 

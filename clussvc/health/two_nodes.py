@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.model.config import Config, Node
 from clussvc.model.quorum import QuorumKind
-from clussvc.model.view import LiveView
+from clussvc.model.view import TIE_REMEDY, LiveView
 
 
 def tie_warnings(config: Config) -> list[str]:
@@ -22,9 +22,11 @@ def tie_warnings(config: Config) -> list[str]:
     else:
         warnings = []
     if len(config.voters) == 2 and config.quorum.kind is QuorumKind.MAJORITY and not config.witness.configured:
+        nodes = config.nodes
+        can_fence = config.level >= 2 and len(nodes) == 2 and all(verified_levels(config, each) for each in nodes)
         warnings.append(
             "The cluster has two votes and no tie-breaker, so the failure of either voter stops all groups. Add a "
-            "witness (cluster /quorum /witness:LOCATION) or a third voter"
+            "witness (cluster /quorum /witness:LOCATION) or a third voter" + ", or set FencingTieBreaker=1" * can_fence
         )
     return warnings
 
@@ -37,6 +39,11 @@ def _why_fencing_is_unused(config: Config) -> str:
     if len(config.nodes) != 2:
         return "it needs exactly two nodes"
     return "a node has NodeWeight=0" if any(not each.weight for each in config.nodes.values()) else ""
+
+
+def tie_cause(view: LiveView) -> str:
+    """Return what the node does about a tie without the remedy, for use beside :func:`survivor_advice`."""
+    return view.tie.partition(f". {TIE_REMEDY}")[0]
 
 
 def lost_peer(config: Config, view: LiveView) -> Node | None:

@@ -694,7 +694,9 @@ def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValu
     if definition.form == "optional" and number == DWORD_MAX:
         return None
     if not definition.minimum <= number <= definition.maximum and number not in definition.also:
-        return BadValue(reason=f"{number} is outside {_range_of(definition)}")
+        # The refusals of levels 0 and 1 are frozen.
+        unit = " seconds" if definition.level >= 2 and definition.attribute.endswith("_s") else ""
+        return BadValue(reason=f"{number} is outside {_range_of(definition)}{unit}")
     return bool(number) if definition.form == "flag" else number
 
 

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Final
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import NodePhase, ResourceState
+
+TIE_REMEDY: Final = "Fencing is retried. To continue sooner,"
+"""The start of the remedy in ``LiveView.tie``, after fencing has failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -24,6 +24,7 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
+from clussvc.model.view import TIE_REMEDY
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision
 
@@ -138,8 +139,8 @@ class FenceTieBreaker:
         peer, attempt = opening.peer.name, opening.attempt
         if attempt.failure:
             return (
-                f"{peer} is unreachable and could not be fenced ({attempt.failure}); fencing is retried, or power it "
-                f"off yourself and run 'cluster node {peer} /confirmdown' on this node"
+                f"{peer} is unreachable and could not be fenced: {attempt.failure}. {TIE_REMEDY} "
+                f"power {peer} off yourself and run 'cluster node {peer} /confirmdown' on this node"
             )
         if opening.ticket is not None or opening.off_ms is not None:
             return f"{peer} is unreachable, and fence device {opening.device} is powering it off"

@@ -178,14 +178,21 @@ def status(
             session.note(f"In sync with '{one['name']}' and eligible for promotion: {', '.join(in_sync)}.")
         if name and (position := one.get("position")):
             session.note(f"A node is promoted only if its data has reached {_position(position)}.")
-        for replica in one.get("copies", ()) if name else ():
-            session.note(
-                f"The replica on {replica['node']} "
-                f"{replica['words'] or 'has the promotion score ' + str(replica['fitness'])}."
-            )
+        if name and one.get("copies"):
+            _note_replicas(session, one["copies"])
     subject = f"resource '{screen.data[0]['name']}'" if name and screen.data else "all available resources"
     where = f" on node '{node}'" if node else ""
     return Screen(text=render.titled(f"Listing status for {subject}{where}:", [screen.text]), data=screen.data)
+
+
+def _note_replicas(session: Session, replicas: Sequence[Mapping[str, Any]]) -> None:
+    """Add a note with each replica's last report. The text of a node that is down is outdated, and is left out."""
+    down = {each["name"] for each in session.call("Node", "status") if each["state"] == "Down"}
+    for each in replicas:
+        text = each["words"] or f"has the promotion score {each['fitness']}"
+        if each["words"] and each["node"] in down:
+            text = "does not report, because that node is down"
+        session.note(f"The replica on {each['node']} {text}.")
 
 
 def _create(invocation: Invocation, session: Session, name: str) -> Screen:
@@ -274,7 +281,10 @@ def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -
             "may-lose-commits",
         )
     session.change("Resource", "force_leader", name, node)
-    return status(session, name, None)
+    screen = status(session, name, None)
+    if not session.whatif and screen.data[0]["state"] != "Online":
+        session.note(f"The replica on {node} was chosen, and is promoted as soon as '{one['name']}' starts there.")
+    return screen
 
 
 def _position(position: Mapping[str, Any]) -> str:

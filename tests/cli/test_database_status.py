@@ -134,3 +134,12 @@ def test_the_status_command_shows_missing_figures_as_unknown(config, access, clu
         ("unknown", None),
     ]
     assert all(each in cluster("postgresql", "status", "SQL Replicas") for each in (" 17.4 ", " 2KiB/3s ", "3 files"))
+
+
+def test_the_guarantee_with_same_site_is_limited_to_the_site(config, cluster):
+    for node, site in (("NODE1", "North"), ("NODE2", "North"), ("NODE3", "South")):
+        cluster("node", "set", node, f"Site={site}")
+
+    shown = cluster("postgresql", "durability", "SQL", "--same-site", "--force", "--no-wait")
+
+    assert "A failover within the site loses no acknowledged commit." in shown

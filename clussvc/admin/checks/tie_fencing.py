@@ -34,7 +34,7 @@ def survivor_refusal(config: Config, view: LiveView, node: Node, *, confirming: 
     if view.tie:
         cause = f"it is already breaking the tie: {view.tie}"
     elif config.fencing_breaks_ties:
-        cause = f"it may not break the tie, because it has not been a voter together with {peer.name} since it started"
+        cause = f"it may not break the tie, because {peer.name} may have made changes while this node was away"
     else:
         cause = f"neither /fence nor /confirmdown can replace the vote of {peer.name}"
     advice = "" if "/confirmdown" in view.tie else f" {survivor_advice(config, view, peer)}"

@@ -18,6 +18,7 @@ from clussvc.groups.reporting.status import GroupSummary, detail_of, single_grou
 from clussvc.groups.reporting.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.health.observed import node_state
 from clussvc.health.two_nodes import tie_warnings
+from clussvc.membership.fence_levels import verified_levels
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -73,6 +74,8 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
         return describe_all_maintenance(config)[:10]
     phase = "waiting to join" if view.phase is NodePhase.ASKING else view.phase.value
     reason = f" ({masked_text(view.note)})" if view.note not in ("", f"it is {phase}", "it is stopping") else ""
+    if view.tie:
+        reason = " (it is breaking a tie; see 'cluster status')"
     if view.holds_quorum:
         return [f"Node {config.node_name(view.node)} is {phase}{reason}."]
     return [
@@ -126,9 +129,11 @@ def _fencing_state(config: Config) -> str:
     """Return the state of fencing as the tie-breaker; empty if it is turned off."""
     if not config.fencing_tie_breaker:
         return ""
-    if config.fencing_breaks_ties and config.witness_open:
-        return "breaks a tie"
-    return "waits for two voters" if config.fencing_breaks_ties and config.has_arbiter else "not in use"
+    if not config.fencing_breaks_ties or not (config.has_arbiter or config.witness_open):
+        return "not in use"
+    if lacking := [node.name for node in config.nodes.values() if not verified_levels(config, node.id)]:
+        return f"lacks a usable fence device for {' and '.join(lacking)}"
+    return "breaks a tie" if config.witness_open else "waits until both nodes are up and have a vote"
 
 
 def quorum_of(config: Config, view: LiveView) -> Plain:

@@ -15,6 +15,7 @@ from clussvc.metrics.mirrors import mirror_families
 from clussvc.model.resources.replicas import ReplicaStatus
 from cluster_cli import templates
 from cluster_cli.main import main
+from cluster_cli.session import Session
 from tests.cli.fake_access import FakeAccess
 
 DISKS = "NODE1=/dev/sdb,NODE2=/dev/sdc"
@@ -201,3 +202,18 @@ def test_list_lists_even_if_a_group_has_that_name(run):
 
     assert run("mirror list") == run("mirror list --all")
     assert ["FILES Disk"] == [each["name"] for each in json.loads(run("mirror list --output json"))]
+
+
+@pytest.mark.usefixtures("files")
+def test_the_last_report_of_a_node_that_is_down_is_not_shown_as_current(run, access, monkeypatch):
+    notes = []
+    monkeypatch.setattr(Session, "note", lambda _, text: notes.append(text))
+    standings = tuple(ReplicaStatus(node=each, fitness=1, words="is in sync") for each in ("NODE1", "NODE2"))
+    disk = access.config().resource_named("FILES Disk")
+    access.execute(ReportReplicaStatus(resource=disk.id, node=1, standings=standings))
+    access.kill("NODE2")
+
+    run("res 'FILES Disk'")
+
+    assert "The replica on NODE1 is in sync." in notes
+    assert "The replica on NODE2 does not report, because that node is down." in notes

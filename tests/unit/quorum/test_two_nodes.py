@@ -7,15 +7,16 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.checks.tie_fencing import survivor_refusal
+from clussvc.admin.views import dto
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import NodeUp, OpenWitness, Proposal, SetClusterProperties, SetQuorum, Update
 from clussvc.groups.reporting.what_if import quorum_outlook
-from clussvc.health.two_nodes import tie_warnings
+from clussvc.health.two_nodes import tie_cause, tie_warnings
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId, RequestId
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.states import NodePhase
-from clussvc.model.view import LiveView, PeerView
+from clussvc.model.view import TIE_REMEDY, LiveView, PeerView
 from clussvc.model.witness import Witness
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
@@ -125,3 +126,34 @@ def test_in_a_tie_confirmdown_is_allowed_and_fence_names_it() -> None:
     assert survivor_refusal(OPEN, view, node(N2), confirming=True) is None
     assert refusal is not None
     assert refusal.message.endswith("cluster node NODE2 /confirmdown")
+
+
+def test_fencing_is_offered_as_the_tie_breaker_only_if_both_nodes_have_a_device() -> None:
+    assert "FencingTieBreaker=1" in tie_warnings(replace(PLAIN, fence_devices=devices(N1, N2)))[0]
+    assert "FencingTieBreaker=1" not in tie_warnings(replace(PLAIN, fence_devices=devices(N1)))[0]
+
+
+@pytest.mark.parametrize(
+    ("config", "state"),
+    [
+        (OPEN, "breaks a tie"),
+        (replace(OPEN, fence_devices=devices(N1)), "lacks a usable fence device for NODE2"),
+        (replace(OPEN, witness=Witness()), "waits until both nodes are up and have a vote"),
+        (THREE, "not in use"),
+    ],
+)
+def test_the_state_of_fencing(config: Config, state: str) -> None:
+    assert state == dto.quorum_of(config, ALONE)["fencing_tie_breaker"]
+
+
+def test_the_cause_of_a_tie_leaves_out_the_remedy() -> None:
+    view = replace(ALONE, tie=f"NODE2 could not be fenced: D2 failed. {TIE_REMEDY} run a command")
+
+    assert "NODE2 could not be fenced: D2 failed" == tie_cause(view)
+
+
+def test_the_range_of_the_delay_has_its_unit() -> None:
+    (refusal,) = after(OPEN, SetClusterProperties(common={"FencingTieDelay": 10_000})).recent.values()
+
+    assert refusal is not None
+    assert "0..600 seconds" in refusal.message
