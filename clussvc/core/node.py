@@ -268,6 +268,7 @@ class NodeCore:
                     lease_ms=max(0, quorum.lease_from_ms(peer) - now_ms),
                     problem=self._health.diagnosis.problems.get(peer, ""),
                     released=self._outages.has_released(peer, now_ms),
+                    cleaning_up=self._outages.is_cleaning_up(peer, now_ms),
                     missing=context.table.is_missing(peer, now_ms),
                 )
                 for peer in self._network.peers

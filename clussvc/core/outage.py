@@ -63,11 +63,18 @@ class OutageTracker:
 
     def has_released(self, peer: NodeId, now_ms: int) -> bool:
         """Return whether a recent heartbeat says that the peer is not a member, and so runs no groups."""
+        return self._phase_of(peer, now_ms) in (NodePhase.STARTING, NodePhase.ASKING, NodePhase.RELEASING)
+
+    def is_cleaning_up(self, peer: NodeId, now_ms: int) -> bool:
+        """Return whether a recent heartbeat says that the peer is waiting for its resources to be terminated."""
+        return self._phase_of(peer, now_ms) in (NodePhase.STARTING, NodePhase.RELEASING)
+
+    def _phase_of(self, peer: NodeId, now_ms: int) -> NodePhase | None:
         context = self._context
         heartbeat, silent_ms = context.table.last(peer), context.table.silent_ms(peer, now_ms)
         if heartbeat is None or silent_ms is None or silent_ms > context.timing.lease_ms:
-            return False
-        return heartbeat.phase in (NodePhase.STARTING, NodePhase.ASKING, NodePhase.RELEASING)
+            return None
+        return heartbeat.phase
 
     def admitted(self, config: Config) -> None:
         """End the outage and prepare its report."""

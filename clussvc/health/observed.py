@@ -88,9 +88,10 @@ def observed(config: Config, view: LiveView) -> Config:
     for key in view.unreported.keys() & config.resources.keys():
         changed[key] = replace(config.resources[key], state=view.unreported[key], since_ms=0)
     for node in (key for key, peer in view.peers.items() if peer.released):
+        state = ResourceState.OFFLINE_PENDING if view.peers[node].cleaning_up else ResourceState.OFFLINE
         for group in config.groups_owned_by(node):
             running = (each for each in config.resources_of(group.id) if each.state is ResourceState.ONLINE)
-            changed |= {each.id: replace(each, state=ResourceState.OFFLINE, since_ms=0) for each in running}
+            changed |= {each.id: replace(each, state=state, since_ms=0) for each in running}
     for node in unreachable_nodes(config, view):
         for group in config.groups_owned_by(node):
             for each in config.resources_of(group.id):

@@ -25,6 +25,8 @@ class PeerView:
     """A sentence on why the peer cannot act or is unreachable, as far as this node can tell."""
     released: bool = False
     """Whether its heartbeats say that it has stopped its groups, although the log may not say so yet."""
+    cleaning_up: bool = False
+    """Whether it has released its groups, but may still be terminating their resources."""
     missing: bool = False
     """Whether it has been silent for longer than a failover should take, here and at every node that this one hears."""
 

@@ -21,6 +21,7 @@ from clussvc.global_update.updates import (
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import Resilience
 from clussvc.health.assessment import Assessment
+from clussvc.health.model import Health
 from clussvc.health.report import group_report
 from clussvc.health.tolerance import tolerance
 from clussvc.insight.present import describe_group_problems
@@ -137,6 +138,19 @@ def test_node_without_quorum_says_why_each_other_node_is_missing() -> None:
     assert "Start the service on NODE3" in found["problems"][0]["next_step"]
     started = replace(ISOLATED, peers={N3: PeerView(silent_ms=10, lease_ms=0, released=True)})
     assert "Unknown" == report(config, started)["nodes"][2]["state"]
+
+
+@pytest.mark.parametrize(
+    ("cleaning_up", "expected"), [(True, ResourceState.OFFLINE_PENDING), (False, ResourceState.OFFLINE)]
+)
+def test_resources_of_a_peer_are_offline_only_once_it_has_cleaned_up(
+    cleaning_up: bool, expected: ResourceState
+) -> None:
+    owner = PeerView(silent_ms=10, lease_ms=400, released=True, cleaning_up=cleaning_up)
+    found = Assessment(healthy(), replace(MEMBER, node=N2, peers={N1: owner}), NOW_MS)
+
+    assert expected is found.config.resources[SITE].state
+    assert Health.UNKNOWN is found.group_health(found.config.groups[WEB])
 
 
 def test_majority_that_rests_on_the_last_lease_of_a_stopped_node() -> None:
