@@ -53,6 +53,8 @@ class _Sample:
     """Whether the log can learn that something runs: it has a leader and working links, and no machine runs resources
     while its service and monitor are both stopped.
     """
+    cannot_report: frozenset[NodeId]
+    """The nodes whose proposals cannot reach the log, because their disk is stalled or the leader's port is blocked."""
 
 
 class StatusChecker:
@@ -115,7 +117,14 @@ class StatusChecker:
                 in_touch.append(machine.id)
         unwatched = any(each.unwatched and not each.suspended for each in world.nodes.values())
         reportable = world.leader is not None and not (unwatched or world.network.cut or world.network.closed)
-        self._samples.append(_Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable))
+        cannot_report = frozenset(
+            each.id
+            for each in world.nodes.values()
+            if each.disk.stalled_until_us > world.scheduler.now_us or (each.id, world.leader) in world.network.closed
+        )
+        self._samples.append(
+            _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report)
+        )
         self._longest_detection_ms = max(self._longest_detection_ms, world.timing.down_after_ms())
         turn, rest = divmod(len(self._samples), SAMPLES_PER_STATUS)
         if not rest:
@@ -163,7 +172,9 @@ class StatusChecker:
         for sample in self._samples:
             running = len(resources & sample.serving.keys())
             claim = _claim(history, sample.at_ms) if running in (0, len(resources)) else ""
-            claim = claim if claim == ("down" if running else "online") and (sample.reportable or not running) else ""
+            hosts = (node for each in resources for node in sample.serving.get(each, ()))
+            reportable = sample.reportable and sample.cannot_report.isdisjoint(hosts)
+            claim = claim if claim == ("down" if running else "online") and (reportable or not running) else ""
             if claim != wrong:
                 wrong, since_ms = claim, sample.at_ms
             elif wrong and sample.at_ms - since_ms > limit_ms:
@@ -194,7 +205,8 @@ def _false_claims(status: Assessment, group: Group, recent: list[_Sample]) -> It
         there = [group.owner in each.serving.get(resource.id, ()) for each in recent]
         if resource.state is ResourceState.ONLINE and not any(there):
             yield f"{resource.name} as online on n{group.owner}, where it has not run"
-        if resource.state in (ResourceState.FAILED, ResourceState.OFFLINE) and recent[1:] and all(there):
+        reportable = recent[1:] and not any(group.owner in each.cannot_report for each in recent)
+        if resource.state in (ResourceState.FAILED, ResourceState.OFFLINE) and reportable and all(there):
             yield f"{resource.name} as {resource.state.value}, although it has run"
     if group.instance_of is None and status.group_health(group) in (Health.OK, Health.DEGRADED):
         for resource in (each for each in resources if each.persistent_state):
