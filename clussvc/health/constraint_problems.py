@@ -96,7 +96,8 @@ def ineffective_constraints(situation: Situation) -> Iterator[Problem]:
             yield _degraded(config, group, "limit-unknown", summary, reason, step)
         for provider in named(config, group.soft_local_dependencies):
             if provider.parallel and not is_wanted(config, provider) and is_wanted(config, group):
-                summary, cause = f"{group.name} does not follow {provider.name}", f"{provider.name} is set to offline"
+                summary = f"{group.name} lacks its dependency {provider.name}"
+                cause = f"{provider.name} is set to offline"
                 yield _degraded(
                     config, group, "provider-offline", summary, cause, command("group", provider.name, "/online")
                 )

@@ -86,3 +86,18 @@ def test_the_loss_and_the_return_of_the_witness_have_event_ids(run, access):
     back = report_quorum_access(lost.config, ReportQuorumAccess(node=2, trouble=""))
 
     assert [1562, 1561] == [each.event_id for each in (*lost.records, *back.records)]
+
+
+def test_removing_the_witness_of_an_even_number_of_voters_needs_force(run, access, monkeypatch):
+    run(SET)
+    stored = access.config
+
+    def config():
+        return replace(stored(), nodes={key: replace(each, voter=key != 3) for key, each in stored().nodes.items()})
+
+    monkeypatch.setattr(access, "config", config)
+
+    assert 7 == run("quorum unset-witness").exit_code
+    assert stored().witness.configured
+    assert 0 == run("quorum unset-witness --force").exit_code
+    assert not stored().witness.configured

@@ -17,6 +17,7 @@ from clussvc.admin.redaction import UnprivilegedAccess
 from clussvc.admin.restore import restoring
 from clussvc.admin.restore.history import EarlierState, HistoryIncomplete, earlier_document, earlier_state, renames
 from clussvc.admin.restore.ignored_values import ignored_values
+from clussvc.admin.restore.missing_secrets import missing_secrets
 from clussvc.admin.restore.steps import steps_of
 from clussvc.admin.restore.undo import CannotUndo, last_change, state_without
 from clussvc.admin.roles import Caller, Role
@@ -208,7 +209,8 @@ class ConfigurationHandler(Handler):
                 return self._changes_to_backup(document, prune=prune)
             if cursor is None:
                 document = with_defaults(document, self.config.level)
-                return changes_to(self.config, document, prune=prune), [*ignored_values(self.config, document)][:20]
+                changes = changes_to(self.config, document, prune=prune)
+                return changes, [*missing_secrets(self.config, document), *ignored_values(self.config, document)][:20]
             return self._changes_to_event(cursor)
         except BadDocument as problem:
             raise Refused(bad_argument(f"The document cannot be applied: {problem}.")) from problem
@@ -264,7 +266,7 @@ class ConfigurationHandler(Handler):
             if not named or named[0].cursor != cursor:
                 raise CannotUndo(cursor, [_NO_SUCH_EVENT])
             if not events:
-                raise CannotUndo(cursor, [f"It did not change the configuration: {named[0].record.message}"])
+                raise CannotUndo(cursor, [f"It changed nothing that an export contains: {named[0].record.message}"])
             if len(since) != now.changes - events[0].record.number + 1:
                 raise CannotUndo(cursor, ["This node's event history lacks some later changes; try another node."])
             found = state_without(now, events, since[len(events) :], cursor=cursor, check=not resume)

@@ -102,7 +102,7 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
     if not events:
         problem = f"This node's event history has no change by {who}."
     elif change is None:
-        problem = f"The last command of {who} did not change the configuration: {events[0].record.message}"
+        problem = f"The last command of {who} is not one that can be undone: {events[0].record.message}"
     elif undone_change(change.record) or change.record.author.why.startswith(UNDO_CAUSE):
         problem = f"The last command of {who} was an undo (event {change.cursor})."
     else:

@@ -81,6 +81,13 @@ def set_witness_credential(call: Call, file: str) -> Screen:
 @quorum.change("unset-witness")
 def unset_witness(call: Call) -> Screen:
     """Remove the witness."""
+    before = call.session.call("Cluster", "quorum")
+    voters = len(before["voters"])
+    fencing_takes_over = bool(before.get("fencing_tie_breaker")) and voters + len(before["without_vote"]) == 2
+    if before["witness"] and voters % 2 == 0 and not fencing_takes_over:
+        call.require_force(
+            f"Without the witness, the loss of {voters // 2} of the {voters} voters can stop all groups."
+        )
     return _with_units(call.run("cluster", quorumresource=True, witness="none"))
 
 

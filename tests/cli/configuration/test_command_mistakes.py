@@ -225,3 +225,15 @@ def test_a_guessed_option_of_confirmation_gets_the_right_one(web):
     assert "needs --force" in web("config apply c.yaml --yes").stderr
     assert "/withresources to delete" in web("group WEB /delete /force").output
     assert 0 == web("group WEB /delete /withresources /yes").exit_code
+
+
+def test_an_apply_names_the_secret_that_a_new_resource_lacks(run):
+    run("group create A --template bgp address=192.0.2.50 neighbors=10.0.0.254 local_as=65001 password=s3cret")
+    run("config export c.yaml")
+    assert "lacks its secret" not in run("config apply c.yaml --dry-run").output
+    for name in ("A", "BGP"):
+        assert 0 == run(f"group delete {name} --force").exit_code
+
+    applied = run("config apply c.yaml --force")
+
+    assert "cluster resource set 'BGP Speaker' --secret-file Password=FILE" in applied.output, applied.output

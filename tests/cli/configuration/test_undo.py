@@ -157,7 +157,9 @@ def test_secrets_are_neither_guessed_nor_revealed(shop):
 def test_only_events_that_changed_the_configuration_can_be_undone(shop):
     shop("node NODE2 /pause")
     paused = shop.access.history(after=0, limit=1, only=Selection(newest=True))[0].cursor
-    assert "It did not change the configuration: Node NODE2 is paused" in shop(f"/undo:{paused}", status=CONFLICT)
+    assert "It changed nothing that an export contains: Node NODE2 is paused" in shop(
+        f"/undo:{paused}", status=CONFLICT
+    )
     for cursor in (0, paused + 7, 10**17):
         assert "no such event" in shop(f"/undo:{cursor}", status=CONFLICT)
     assert "is not a number" in shop("/undo:yesterday", status=87)
@@ -203,7 +205,7 @@ def test_undo_last_never_reaches_beyond_the_last_command(shop):
     assert "was an undo" in shop("/undo:last", status=CONFLICT)
 
     shop("res APP /prop RestartThreshold=5", "node NODE2 /pause")
-    assert "did not change the configuration: Node NODE2 is paused" in shop("/undo:last", status=CONFLICT)
+    assert "is not one that can be undone: Node NODE2 is paused" in shop("/undo:last", status=CONFLICT)
 
     shop("res APP /prop RestartThreshold=6")
     update = SetResourceProperties(resource=shop.resource("APP").id, common={"Description": "theirs"})

@@ -124,7 +124,7 @@ def test_constraints_without_effect_are_problems():
     world.happen("CHECK is wanted offline")
 
     assert problems(world)["limit-unknown"].cause == "no node has a limit named slot (the nodes limit slots)"
-    assert problems(world)["provider-offline"].summary == "VIP does not follow CHECK"
+    assert problems(world)["provider-offline"].summary == "VIP lacks its dependency CHECK"
 
 
 def test_delayed_failback_names_the_provider():

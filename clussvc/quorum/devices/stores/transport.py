@@ -184,7 +184,7 @@ class Transport:
             if self._fingerprint and self._fingerprint != hashlib.sha256(sock.getpeercert(True) or b"").hexdigest():
                 sock.close()
                 raise self._lost(
-                    "has another certificate than the witness daemon that issued the credential; check the address, "
+                    "has a certificate that does not match the credential; check the address, "
                     "or set the witness again with a new credential"
                 )
         connection = http.client.HTTPConnection(location.host, location.port)

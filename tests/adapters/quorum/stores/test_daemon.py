@@ -144,7 +144,7 @@ def test_another_daemon_at_the_same_address_is_not_trusted(daemon):
     daemon.clients.initialise()
     daemon.start()
 
-    assert "another certificate" in refusal(daemon.open().decide, DROP_1)
+    assert "does not match the credential" in refusal(daemon.open().decide, DROP_1)
 
 
 def test_credentials_are_renewed_and_revoked_without_a_restart(daemon, capsys):
