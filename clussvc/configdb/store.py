@@ -2,7 +2,8 @@
 
 The replicated log, not this database, is the source of truth. Commits are therefore not flushed to disk
 (``synchronous=NORMAL`` in WAL mode). After a power loss the database is consistent but may lack its newest commits,
-which are replayed from the log. A damaged file can simply be moved away.
+which are replayed from the log. A damaged file can simply be moved away. Only the opening of a witness is flushed: a
+node that returns alone needs it to obtain quorum, and cannot replay the log before that.
 
 Configurations are immutable, so ``save`` finds changes by comparing objects by identity first and by value second. It
 visits every object and writes one row for each changed one. Every object has a digest, and a digest over all of them in
@@ -22,7 +23,7 @@ import os
 import sqlite3
 import threading
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
@@ -66,6 +67,7 @@ from clussvc.global_update.format_versions import later_values
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
+from clussvc.model.witness import Witness
 
 EVENTS_MAX: Final = 100_000
 """The number of events kept. The oldest are deleted in steps of one hundredth of this number."""
@@ -123,6 +125,7 @@ class SqliteConfigStore:
         self._cache: dict[str, _SectionCache] | None = None
         """None if the stored state is unknown. The next save then writes everything."""
         self._head: _Head | None = None
+        self._flushed_witness: Witness | None = None
         self._engine = _engine(path)
         self._writer: Connection | None = None
         self._reader: Connection | None = None
@@ -183,7 +186,8 @@ class SqliteConfigStore:
             fresh = [event_row(entry) for entry in entries if entry.cursor > self._last_cursor]
             details = list(filter(None, (detail_row(entry) for entry in entries if entry.cursor > self._last_cursor)))
             self._cache = None  # The stored state is unknown if the transaction fails.
-            with connection.begin():
+            opens_witness = config.witness_open and config.witness != self._flushed_witness
+            with _flushing(connection) if opens_witness else nullcontext(), connection.begin():
                 if before is None:
                     _clear(connection)
                 for each in changes:
@@ -199,6 +203,7 @@ class SqliteConfigStore:
                 inserting(tables.event_details, known=True).run(connection, details)
                 dropped = self._drop_old_events(connection, len(fresh))
             self._cache, self._head, self._index = cached, head, index
+            self._flushed_witness = config.witness if opens_witness else self._flushed_witness
             self._event_count += len(fresh) - dropped
             self._last_cursor = max([self._last_cursor, *(each["cursor"] for each in fresh)])
 
@@ -378,6 +383,19 @@ def _set_up(connection: Any, _record: object) -> None:
     for pragma in ("journal_mode = WAL", "synchronous = NORMAL", "foreign_keys = ON", "trusted_schema = OFF"):
         connection.execute(f"PRAGMA {pragma}").close()
     connection.create_function("folded", 1, _folded, deterministic=True)
+
+
+@contextmanager
+def _flushing(connection: Connection) -> Iterator[None]:
+    """Flush the commits made in this context to disk. SQLite accepts the setting only outside a transaction."""
+    database = connection.connection.driver_connection
+    assert database is not None
+    database.execute("PRAGMA synchronous = FULL").close()
+    try:
+        yield
+    finally:
+        if not database.in_transaction:
+            database.execute("PRAGMA synchronous = NORMAL").close()
 
 
 def _conditions(only: Selection) -> Iterator[ColumnElement[bool]]:

@@ -33,6 +33,7 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.states import ResourceState
+from clussvc.model.witness import Witness
 from tests.adapters.configdb.values import entries_at, entry, numbered
 
 
@@ -68,6 +69,26 @@ def refused(path: Path) -> ClusterError:
         store.load()
     assert str(path) in caught.value.message
     return caught.value
+
+
+def test_only_the_opening_of_a_witness_is_flushed(path):
+    """After a power loss of both nodes, the one that returns alone needs it to ask the witness."""
+
+    def config(version, opened_for):
+        witness = Witness(path="/witness", token="0" * 16, opened=opened_for)
+        return replace(numbered(1), voters_version=version, witness=witness)
+
+    flushed = []
+    with opened(path) as store:
+
+        @event.listens_for(store._writer, "commit")
+        def note(connection):
+            flushed.append(connection.connection.driver_connection.execute("PRAGMA synchronous").fetchone() == (2,))
+
+        for index, versions in enumerate([(3, 3), (3, 3), (4, 3), (5, 5), (5, 5)]):
+            store.save(index, config(*versions), [])
+
+    assert flushed == [True, False, False, True, False]
 
 
 # --- Schema -----------------------------------------------------------------------------------------------------------
