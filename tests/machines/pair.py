@@ -117,6 +117,12 @@ class Machine:
     def start_service(self) -> None:
         self.check("setsid --fork clussvc run >>/var/log/clussvc.out 2>&1 </dev/null")
 
+    def save_logs(self) -> None:
+        """Copy the service log and the kernel log to the host, if the machine still responds."""
+        with contextlib.suppress(OSError):
+            if self.is_on:
+                (self.directory / "service.log").write_text(self.run("cat /var/log/clussvc.out; dmesg").stdout)
+
     def crash(self) -> None:
         """Cut the power, and return when the machine is off."""
         pid_file = self.directory / "pid"
@@ -193,6 +199,7 @@ class Pair:
             relay.kill()
             relay.wait()
         for machine in self.machines:
+            machine.save_logs()
             machine.crash()
             for name in DISKS_MB:
                 machine.disk(name).unlink(missing_ok=True)

@@ -87,13 +87,16 @@ class Service:
         """Wait until a node without all writes has quorum and has seen the owner go down. Even on request, it must
         not mount the disk.
         """
-
-        def is_alone():
-            return sorted(node["state"] for node in query(stale, "node") or ()) == ["Down", "Up"]
-
-        wait_for(is_alone, f"{stale.name} is the only member")
+        wait_alone(stale)
         assert stale.run("cluster group FILES /online /wait:10").returncode != 0
         assert stale.run(f"mountpoint {MOUNT_POINT}").returncode != 0
+
+
+def wait_alone(machine):
+    def is_alone():
+        return sorted(node["state"] for node in query(machine, "node") or ()) == ["Down", "Up"]
+
+    wait_for(is_alone, f"{machine.name} is the only member")
 
 
 def boot(*machines):
@@ -158,7 +161,8 @@ def both_lose_power_in_turn_and_stale_node_returns_first(service, owner, standby
 def both_links_are_cut(service, owner, standby):
     service.pair.cut("replication")
     service.pair.cut("cluster")
-    service.wait_writing()
+    wait_alone(owner)
+    assert service.wait_writing() is owner
     service.pair.heal("cluster")
     service.pair.heal("replication")
 
