@@ -209,6 +209,10 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         # Show only this node's access: the other nodes have not reported on the new storage yet. The change itself has
         # already warned about nodes that cannot use it.
         data["seen_by"] = {node: each for node, each in data["seen_by"].items() if node == data["asked_node"]}
+    return _quorum_screen(session, data, witness_tested=changed_store and not force)
+
+
+def _quorum_screen(session: Session, data: Any, *, witness_tested: bool) -> Screen:
     lines: list[tuple[str, object]] = [("Quorum Resource", data["type"])]
     if data["device"]:
         guard = "persistent reservations" if data["reservations"] else "the on-disk lease"
@@ -230,7 +234,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             ("Coordinator", data["coordinator"] or "(none known)"),
         ]
         lines += _tie_breakers(data)
-        if changed_store and not force:
+        if witness_tested:
             lines.append(("Witness test", "passed on the running nodes"))
         elif data["witness"]:
             lines += _device_access(data)

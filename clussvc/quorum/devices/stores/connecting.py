@@ -40,7 +40,7 @@ def connect_to_any(host: str, port: int, timeout_s: float) -> socket.socket:
                 if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                     failure = OSError(code, os.strerror(code))
                     continue
-                connected = sock.dup()
+                connected: socket.socket = sock.dup()
                 connected.settimeout(timeout_s)
                 return connected
     raise failure
