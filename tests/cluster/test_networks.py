@@ -114,7 +114,7 @@ def test_a_nonexistent_interface_is_refused_when_set(cluster: Cluster) -> None:
     cluster.lab.node_ip(second, "link add only2 type bridge")
     try:
         assert "NODE3 has no network interface 'eht0'" in second.cluster(*create, "Network=eht0").stderr
-        assert "cannot start on every node: NODE1 has no" in second.cluster(*create, "Network=only2").stderr
+        assert "cannot start on some nodes: NODE1 has no" in second.cluster(*create, "Network=only2").stderr
         cluster.command("res", "Spare", "/priv", f"Network={PUBLIC}")
         cluster.command("res", "Spare", "/online", "/wait")
         refused = second.cluster("res", "Spare", "/priv", "Network=only2")

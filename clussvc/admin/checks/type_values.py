@@ -133,7 +133,7 @@ def _problems_everywhere(
         if problems and running:
             return problems
         if not problems and not running:
-            notes += [f"Resource {resource.name!r} cannot start on every node: {each}." for each in found]
+            notes += [f"Resource {resource.name!r} cannot start on some nodes: {each}." for each in found]
             return ()
         found += problems
     return found
