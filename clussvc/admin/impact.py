@@ -6,9 +6,9 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from clussvc.admin.checks.addresses import foreign_address_warning
+from clussvc.admin.checks.network.addresses import foreign_address_warning
+from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.restarts import restart_cautions
-from clussvc.admin.checks.subnets import subnet_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid
 from clussvc.admin.views.dto import Plain
 from clussvc.codec import to_plain

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from clussvc import __version__
-from clussvc.admin.checks.addresses import node_refusal
+from clussvc.admin.checks.network.addresses import node_refusal
 from clussvc.comms.join_token import secret_sha256
 from clussvc.comms.key_ring import HISTORY_FILES, KeyRing
 from clussvc.global_update.updates import AddJoinToken, AdmitNode

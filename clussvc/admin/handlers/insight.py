@@ -11,8 +11,8 @@ from dataclasses import asdict, replace
 from typing import Final
 
 from clussvc.admin.checks import quorum_checks
+from clussvc.admin.checks.network.subnets import address_findings, dependency_remedies
 from clussvc.admin.checks.probes import find_adoption, with_probes
-from clussvc.admin.checks.subnets import address_findings, dependency_remedies
 from clussvc.admin.checks.targets import check_others, recheck_unready, with_answers, without_resolved
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler, Refused, query

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from clussvc.admin.checks.addresses import address_notes, address_refusal
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
-from clussvc.admin.checks.network_names import name_notes, name_refusal
+from clussvc.admin.checks.network.addresses import address_notes, address_refusal
+from clussvc.admin.checks.network.network_names import name_notes, name_refusal
 from clussvc.admin.checks.ocf_identity import instance_refusal, with_instance
 from clussvc.admin.checks.port_rule_references import delete_update, rename_update
 from clussvc.admin.checks.promotion import ban_refusal, force_refusal, possible_owners, with_best_placement

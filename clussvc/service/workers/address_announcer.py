@@ -17,7 +17,7 @@ from typing import Final
 
 import structlog
 
-from clussvc.admin.checks.addresses import node_refusal
+from clussvc.admin.checks.network.addresses import node_refusal
 from clussvc.comms.request import announce_addresses
 from clussvc.core.events import PeerMoved
 from clussvc.global_update.apply.cluster import check_endpoints

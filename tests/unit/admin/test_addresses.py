@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.checks.addresses import address_refusal
+from clussvc.admin.checks.network.addresses import address_refusal
 from clussvc.groups.networks import peer_addresses
 from clussvc.model.config import Interface
 from clussvc.resources.probe_ports import probe_port_mistakes

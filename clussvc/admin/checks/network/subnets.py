@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence, Set
 
-from clussvc.admin.checks.addresses import foreign_address_warning, is_outside_subnets_of, is_routed
+from clussvc.admin.checks.network.addresses import foreign_address_warning, is_outside_subnets_of, is_routed
 from clussvc.groups.impact.values import Caution
 from clussvc.insight.findings import WARNING, Finding
 from clussvc.model.config import Config, Resource

@@ -1,0 +1,1 @@
+"""Validation of addresses, subnets and network names."""
