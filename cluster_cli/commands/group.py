@@ -6,7 +6,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from clussvc.model.resources.resource_type import NODE_ADDRESS
 from cluster_cli import render, secret_options
 from cluster_cli.commands import common, moving
 from cluster_cli.grammar.syntax import Invocation, split_list
@@ -138,6 +137,8 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
 
 def _require_level_for_subnets(session: Session, changes: Sequence[tuple[Any, ...]]) -> None:
     """Refuse several addresses, or none, while the cluster may have nodes that cannot run such a group."""
+    from clussvc.model.resources.resource_type import NODE_ADDRESS
+
     several = any(each[1] == "set_alternatives" for each in changes)
     none = any(each[:2] == ("Resource", "create") and each[3] == NODE_ADDRESS for each in changes)
     if (several or none) and session.call("Cluster", "version").get("level", 0) < 2:

@@ -417,6 +417,7 @@ def test_instances_inherit_every_other_common_property(kind: str, own: set[str])
 
     if kind == "group":
         common |= dict.fromkeys(REFERENCE_PROPERTIES, "SQL") | {"FailoverOrder": "best", "Uses": "slots=1"}
+        common["SiteFailover"] = "manual"
         world.do(SetGroupProperties(group=WEB, common=common))
     else:
         world.do(SetResourceProperties(resource=SITE, common=common))
