@@ -1,4 +1,4 @@
-"""Even split of four nodes with a quorum disk: the half with the disk's owner continues, and the other half stops."""
+"""Even split of four nodes with a quorum disk: the preferred half keeps the disk, and the other half stops."""
 
 from __future__ import annotations
 
@@ -21,10 +21,13 @@ def formed(directory: Path) -> Iterator[Cluster]:
         yield cluster
 
 
-def test_the_half_with_the_disk_owner_continues(cluster: Cluster) -> None:
+def test_the_preferred_half_with_the_disk_owner_continues(cluster: Cluster) -> None:
+    """Without a preferred site, the owner would yield the disk to the half that runs the group."""
     nodes = cluster.lab.nodes
     owner = cluster.lab.named(str(cluster.coordinator(nodes[0])))
     peer, *isolated = [node for node in nodes if node is not owner]
+    cluster.command("node", owner.name, "/prop", "Site=North", on=owner)
+    cluster.command("/prop", "PreferredSite=North", on=owner)
     cluster.command("group", "WEB", f"/moveto:{isolated[0].name}", "/wait:60", on=owner)
     cluster.lab.split(*isolated)
     here = {node.name: "Up" for node in (owner, peer)} | {node.name: "Down" for node in isolated}
