@@ -88,6 +88,8 @@ def test_a_file_replaced_by_a_copy_keeps_one_owner_and_every_change(formed: Clus
     eventually(lambda: "was replaced or restored" in output(owner, "events"), "the owner reports it")
     assert worker is not None and formed.process(formed.lab[1], WORKER) == worker
 
+    # The owner would yield the disk to a standby that runs the group.
+    formed.command("group", "WEB", f"/moveto:{owner.name}", "/wait:60", on=owner)
     formed.lab.split(standby)
     formed.wait_nodes({owner.name: "Up", standby.name: "Down"}, on=owner)
     assert not formed.is_active_member(standby)
