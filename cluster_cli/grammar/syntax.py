@@ -129,7 +129,7 @@ _ALL_OBJECTS: Final = f"the objects are: {', '.join(OBJECTS)}."
 
 LATER_OPTIONS: Final = (
     "endsession", "health", "nodefaults", "passphrasefile", "secret", "secretfile", "sessions", "shutdown", "startup",
-    "testnotification", "undo", "wait", "adopt", "rebalance",
+    "testnotification", "undo", "wait", "adopt", "rebalance", "credential",
 )  # fmt: skip
 """Options of the cluster that were added after release 0.2.0. An existing cluster may have such a word as its name."""
 
@@ -221,7 +221,10 @@ def _is_legacy_cluster_name(args: Sequence[str]) -> bool:
     """Return whether the first word is a cluster name, although it is also the name of one of LATER_OBJECTS.
 
     That is so if the next word is an object, or an action of the cluster that the later object does not have.
+    ``mirror`` was added after 0.2.0, so it is a cluster name in every line that 0.2.0 accepted.
     """
+    if args and args[0].casefold() == "mirror" and (not args[1:] or is_option(args[1])):
+        return True
     if len(args) < 2 or (first := args[0].casefold()) not in LATER_OBJECTS:
         return False
     if not is_option(args[1]):

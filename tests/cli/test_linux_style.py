@@ -132,7 +132,7 @@ NEED_MORE = {
     "node set-attribute N site=a --transient": "node N /setattribute:site=a /transient",
     "node delete-attribute N site": "node N /deleteattribute:site",
     "node clear-quarantine N": "node N /clearquarantine",
-    "mirror list --all": "mirror",
+    "mirror list --all": ". mirror",
     "mirror show G": "mirror G",
     "mirror create G /dev/sdb --network 10.0.1.0/24 --mount /m --file-system xfs --id 1": (
         "mirror G /create /disk:/dev/sdb /network:10.0.1.0/24 /mount:/m /filesystem:xfs /id:1"

@@ -13,8 +13,14 @@ import pytest
 from cluster_cli.lab.lab import REPOSITORY
 from tests.releases.released import RELEASES, released
 
-CORRECTED_EXIT_CODES = {"cluster group SQL2 /template:postgresql": 87}
-"""0.2.0 ignored /template without /create, and reported that the group does not exist."""
+CORRECTED_EXIT_CODES = {
+    # 0.2.0 ignored /template without /create, and reported that the group does not exist.
+    "cluster group SQL2 /template:postgresql": 87,
+    # 0.2.0 refused host prefixes. The scenario's next attempt to create IP finds that it now exists.
+    "cluster res IP2 /priv Address=192.0.2.9 SubnetMask=32": 0,
+    'cluster res IP /create /group:WEB /type:"IP Address" /priv Address=10.0.0.50 SubnetMask=255.255.255.255': 0,
+    'cluster res IP /create /group:WEB /type:"IP Address" /priv Address=10.0.0.50 SubnetMask=255.0.0.0': 193,
+}
 
 
 def replay(release, scenarios):

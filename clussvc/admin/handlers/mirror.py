@@ -28,7 +28,7 @@ class MirrorHandler(Handler):
         known = mirrors(self.config)
         found = [each for each in known if not name or name.casefold() in (each.name.casefold(), each.group.casefold())]
         if name and not found:
-            message = f"There is no mirrored disk {name!r}, nor a group of that name with one. See: cluster mirror"
+            message = f"There is no mirrored disk {name!r}, nor such a group with one. See: cluster mirror list"
             raise Refused(Report(code="mirror-not-found", status=_STATUS_NOT_FOUND, message=message))
         return [{**asdict(each), "nodes": [asdict(one) for one in each.nodes]} for each in found]
 

@@ -111,7 +111,7 @@ def _create(invocation: Invocation, session: Session, group: str) -> Screen:
 def _verify(invocation: Invocation, session: Session, mirror: Mirror) -> Screen:
     name, repair = mirror["name"], invocation.has("repair")
     if not _is_in_sync(mirror):
-        message = f"'{name}' cannot be verified until it is online and both disks are in sync. See: cluster mirror"
+        message = f"'{name}' cannot be verified until it is online and in sync. See: cluster mirror list"
         raise CommandFailed(STATUS_INVALID_STATE, message, "not-in-sync")
     request = f"{'repair' if repair else 'verify'}-{time.time_ns() // 1_000_000}"
     session.change("Resource", "set_private", name, [assigned("Verify", request)], [])

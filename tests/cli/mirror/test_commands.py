@@ -125,7 +125,7 @@ def test_replace_keeps_the_disk_that_has_the_data(run, access):
     assert "out of sync" in run("mirror replace FILES NODE3 /dev/sdx", fails=True)
     access.report_in_sync("FILES Disk", "NODE1")
     assert "the only one with all data" in run("mirror replace FILES NODE1 /dev/sdx", fails=True)
-    assert "both disks are in sync" in run("mirror verify FILES", fails=True)
+    assert "until it is online and in sync" in run("mirror verify FILES", fails=True)
 
     run("mirror replace FILES NODE3 /dev/sdx")
 
