@@ -76,7 +76,8 @@ def test_the_sites_are_50_ms_apart_and_the_group_starts_in_the_preferred_one(clu
     connect = f"socket.socket().connect_ex(('{cluster.lab[3].address}', 9))"
     program = f"import socket, timeit; print(min(timeit.repeat(lambda: {connect}, number=1)))"
 
-    assert float(cluster.lab[1].run(sys.executable, "-c", program).stdout) >= 0.049
+    # The lab's delay varies by a few milliseconds.
+    assert float(cluster.lab[1].run(sys.executable, "-c", program).stdout) >= 0.045
     serves(cluster, cluster.lab.nodes_of(NORTH))
 
 
@@ -153,6 +154,7 @@ def test_quorum_is_forced_on_a_non_voting_site_until_the_voters_return(cluster):
     for node in standby:
         node.stop_service()
     for node in standby:
+        node.wait_service_exit()
         node.start_service("/forcequorum:NODE1,NODE2")
 
     serves(cluster, standby)
