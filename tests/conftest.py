@@ -68,3 +68,15 @@ def _own_control_group() -> Iterator[None]:
 def rewrite(request: pytest.FixtureRequest) -> bool:
     """Whether ``--rewrite`` was given."""
     return bool(request.config.getoption("--rewrite"))
+
+
+def pytest_unconfigure(config: pytest.Config) -> None:
+    """End the output with one line for each failed test, because long reports push the names out of a log's tail."""
+    reporter = config.pluginmanager.get_plugin("terminalreporter")
+    if reporter is None or hasattr(config, "workerinput"):
+        return
+    for outcome in ("error", "failed"):
+        for report in reporter.stats.get(outcome, ()):
+            crash = getattr(report.longrepr, "reprcrash", None)
+            cause = f"{os.path.basename(crash.path)}:{crash.lineno}: {crash.message}" if crash else ""
+            reporter.write_line(f"{outcome.upper()} {report.nodeid} {' '.join(cause.split())[:600]}")
