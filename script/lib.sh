@@ -155,6 +155,33 @@ missing_for_sites() {
     done
 }
 
+# For script/test-file-servers: the servers, a domain controller, and clients.
+missing_for_file_servers() {
+    local each
+    for each in \
+        dig:bind9-dnsutils \
+        ganesha.nfsd:nfs-ganesha-vfs \
+        getfattr:attr \
+        kinit:krb5-user \
+        mkfs.btrfs:btrfs-progs \
+        nfs-cat:libnfs-utils \
+        nft:nftables \
+        setfacl:acl \
+        smbclient:smbclient \
+        smbd:samba \
+        smbtorture:samba-testsuite \
+        winbindd:winbind; do
+        command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+    for each in \
+        '/usr/lib/*/libnss_winbind.so.2:libnss-winbind' \
+        '/usr/lib/*/samba/ldb/samba_dsdb.so:samba-dsdb-modules' \
+        '/usr/lib/*/samba/vfs/acl_xattr.so:samba-vfs-modules' \
+        '/usr/share/samba/setup/provision.ldif:samba-ad-provision'; do
+        compgen -G "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+}
+
 # For script/test-kernels: an emulator, the tools to build an initramfs, and the storage tools that its tests use.
 missing_for_kernels() {
     command -v qemu-system-x86_64 >/dev/null || printf '%s\n' qemu-system-x86

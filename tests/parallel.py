@@ -21,7 +21,7 @@ COMPUTING_NICENESS = 8
 LONGEST_FIRST = ("releases", "torture", "cluster", "systemd", "adapters")
 SERVERS = ("adapters/resources/types/", "cluster/resources/", "guides/", "releases/test_services_under_load.py")
 """Tests that start third-party servers."""
-ROOT_ONLY = ("cluster", "releases", "guides", "systemd", "postgresql", "sites")
+ROOT_ONLY = ("cluster", "releases", "guides", "systemd", "postgresql", "sites", "file_servers")
 
 
 def _suite(item: pytest.Item) -> str:

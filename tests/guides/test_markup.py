@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.file_servers.guides import FILE_SERVER_GUIDES
 from tests.guides.catalog import DOCS, GUIDES
 from tests.guides.markup import Checks, MarkupError, parse, split_commands
 from tests.sites.guides import SITE_GUIDES
@@ -18,13 +19,14 @@ NOT_GUIDES = {
 """Pages for look-up, and those that tests/releases (the upgrade), script/test-ansible and
 script/test-machines cover."""
 
-each_guide = pytest.mark.parametrize("guide", GUIDES + SITE_GUIDES, ids=lambda guide: guide.path.stem)
+ALL_GUIDES = GUIDES + SITE_GUIDES + FILE_SERVER_GUIDES
+each_guide = pytest.mark.parametrize("guide", ALL_GUIDES, ids=lambda guide: guide.path.stem)
 
 
 def test_every_how_to_and_operations_page_is_run():
     pages = {f"{name}/{path.name}" for name in ("how-to", "operations") for path in (DOCS / name).glob("*.md")}
 
-    assert pages - NOT_GUIDES <= {guide.page for guide in GUIDES + SITE_GUIDES}
+    assert pages - NOT_GUIDES <= {guide.page for guide in ALL_GUIDES}
 
 
 @each_guide
