@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources import domains
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import ResourceTypeInfo
@@ -43,7 +44,7 @@ class FileServer(ResourceType):
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="File Server",
         description="The SMB server (Samba) of one virtual name and address, for the File Shares that depend on it.",
-        private=(STATE_DIRECTORY,),
+        private=(STATE_DIRECTORY, *domains.PROPERTIES),
         version=2,
     )
     processes_only: ClassVar[bool] = True
@@ -54,9 +55,10 @@ class FileServer(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that StateFolder can be written into smb.conf."""
+        """Check that StateFolder can be written into smb.conf, and the syntax of the domain's settings."""
         reason = problem_with_path(str(values.get("StateFolder") or ""))
-        return (f"StateFolder is {values['StateFolder']!r}: {reason}",) if reason else ()
+        found = [f"StateFolder is {values['StateFolder']!r}: {reason}"] if reason else []
+        return (*found, *domains.problems(values))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
