@@ -160,9 +160,11 @@ missing_for_file_servers() {
     local each
     for each in \
         dig:bind9-dnsutils \
+        faketime:faketime \
         ganesha.nfsd:nfs-ganesha-vfs \
         getfattr:attr \
         kinit:krb5-user \
+        ldbmodify:ldb-tools \
         mkfs.btrfs:btrfs-progs \
         nfs-cat:libnfs-utils \
         nft:nftables \

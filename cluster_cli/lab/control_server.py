@@ -70,7 +70,7 @@ class ControlServer:
             case "down":
                 self.down = True
             case "status":
-                return {"text": "\n".join(map(self._status, self._lab.nodes))}
+                return {"text": "\n".join(map(self._status, (*self._lab.nodes, *self._lab.servers)))}
             case "on":
                 client = words[0].casefold() == "client"
                 return {"words": self._lab.enter_client() if client else self._node(words[0]).enter()}
@@ -123,6 +123,8 @@ class ControlServer:
 
     def _status(self, node: Node) -> str:
         state = "off" if not node.up else "on, service running" if node.service() else "on, service stopped"
+        if node.up and node in self._lab.servers:
+            state = "on"
         return f"{node.name}  {', '.join(node.network_addresses)}  {state}"
 
     def _nodes(self, word: str) -> list[Node]:
@@ -133,8 +135,9 @@ class ControlServer:
     def _node(self, word: str) -> Node:
         if isinstance(self._lab, RoutedLab) and word.upper() == self._lab.router.name:
             return self._lab.router
-        found = [node for node in self._lab.nodes if word.upper() in (node.name, str(node.number))]
-        assert found, f"there is no machine {word!r}; there are {', '.join(node.name for node in self._lab.nodes)}"
+        machines = (*self._lab.nodes, *self._lab.servers)
+        found = [node for node in machines if word.upper() in (node.name, str(node.number))]
+        assert found, f"there is no machine {word!r}; there are {', '.join(node.name for node in machines)}"
         return found[0]
 
     def _systemctl(self, node: Node, words: Sequence[str]) -> Response | None:

@@ -507,6 +507,10 @@ class Lab:
         self._probes: list[Probe] = []
         self._seen: set[str] = set()
         self.nodes: list[Node] = []
+        self.servers: list[Node] = []
+        """Further machines that are never cluster nodes, such as a domain controller."""
+        self.client_wrapper: tuple[str, ...] = ()
+        """A command prefix for everything that ``enter_client`` runs."""
         self._holders: list[Holder] = []
         try:
             self._switch = self.add_machine("switch")
@@ -580,7 +584,7 @@ class Lab:
 
     def enter_client(self, *words: str) -> list[str]:
         """Return the command line that runs a command on the client machine."""
-        return self._client.enter(*words)
+        return self._client.enter(*self.client_wrapper, *words)
 
     def plug(self, port: str, holder: Holder, *, address: str, mac: str, network: int = 0) -> None:
         """Connect a machine to the switch, with the same MAC address at every boot."""
@@ -656,7 +660,7 @@ class Lab:
         """Shut the lab down. Raises LabError if any of its processes remains."""
         for probe in self._probes:
             probe.stop()
-        for node in self.nodes:
+        for node in (*self.nodes, *self.servers):
             if node.holder is not None:
                 node.holder.stop()
                 node._forget_services()

@@ -16,7 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
@@ -119,16 +119,24 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def main(arguments: Sequence[str] | None = None) -> int:
-    """Return the exit code: 0 on success, 1 on failure, 2 for bad arguments. ``on`` exits as its command does."""
+def main(
+    arguments: Sequence[str] | None = None,
+    *,
+    server: Sequence[str] = (sys.executable, "-m", "cluster_cli.lab.main"),
+    equip: Callable[[Lab], object] = lambda _: None,
+) -> int:
+    """Return the exit code: 0 on success, 1 on failure, 2 for bad arguments. ``on`` exits as its command does.
+
+    A program that adds machines to the lab passes its own command as ``server``, and adds them in ``equip``.
+    """
     options = _parser().parse_args(arguments)
     directory = options.dir.resolve()
     try:
         match options.action:
             case "up":
-                return _up(directory, options)
+                return _up(directory, options, server)
             case "serve":
-                return _serve(directory, options)
+                return _serve(directory, options, equip)
             case "down":
                 return _down(directory)
             case "on":
@@ -143,7 +151,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return int(answer.get("status", 0))
 
 
-def _up(directory: Path, options: argparse.Namespace) -> int:
+def _up(directory: Path, options: argparse.Namespace, program: Sequence[str]) -> int:
     if os.geteuid():
         raise LabError("the lab needs root, because the machines run servers under several accounts; use sudo")
     if directory.exists() and any(directory.iterdir()):
@@ -158,7 +166,7 @@ def _up(directory: Path, options: argparse.Namespace) -> int:
     words += [f"--cluster={options.cluster}"] if options.cluster else []
     with (directory / MARKER).open("wb") as output:
         server = subprocess.Popen(
-            [sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(directory), "serve", *words],
+            [*program, "--dir", str(directory), "serve", *words],
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
@@ -192,10 +200,11 @@ def _make_lab(directory: Path, options: argparse.Namespace) -> Lab:
     return Lab(directory=directory, nodes=options.nodes or 3, networks=options.networks, own_files=True)
 
 
-def _serve(directory: Path, options: argparse.Namespace) -> int:
+def _serve(directory: Path, options: argparse.Namespace, equip: Callable[[Lab], object]) -> int:
     from cluster_cli.lab.cluster import Cluster
 
     with _make_lab(directory, options) as lab:
+        equip(lab)
         if options.cluster:
             Cluster(lab).form(options.cluster)
         control = ControlServer(lab)

@@ -9,8 +9,8 @@ A ``run`` comment that ends in ``$ COMMAND`` has no block. It performs an action
 as a power failure, or checks a claim of the page. ``<!-- output -->`` marks a block as the output of the previous
 command: each of its lines must be printed, where ``...`` matches any text and the amount of white space is ignored.
 
-A machine is ``NODE1`` to ``NODE9``, ``client``, ``router``, or ``host``, where ``script/lab`` works. Every command must
-exit with 0. The options are split like shell words and apply to the last command of the block:
+A machine is ``NODE1`` to ``NODE9``, ``DC1``, ``client``, ``router``, or ``host``, where ``script/lab`` works. Every
+command must exit with 0. The options are split like shell words and apply to the last command of the block:
 
     exit=N              The expected exit code. ``exit=0,13`` accepts either.
     expect=REGEX        The output must match.
@@ -33,7 +33,7 @@ _ITEM = re.compile(
     r"^ *<!-- (?P<comment>[^\n]*) -->$|^(?P<indent> *)```(?P<language>\w*)\n(?P<body>.*?)^(?P=indent)```$",
     re.MULTILINE | re.DOTALL,
 )
-_MACHINE = re.compile(r"NODE[1-9]|client|router|host")
+_MACHINE = re.compile(r"NODE[1-9]|DC[12]|client|router|host")
 _HERE_DOCUMENT = re.compile(r"<<'?(\w+)'?")
 _DATA_LANGUAGES = ("text", "toml", "yaml", "ini", "sql", "haproxy")
 
