@@ -25,6 +25,7 @@ if TYPE_CHECKING:  # Small helper processes import ports too, and should not hav
     from clussvc.model.monitor_messages import PropertyValue
     from clussvc.model.quorum import Quorum
     from clussvc.model.reports import Report
+    from clussvc.model.resources.connection_counts import ConnectionCounts
     from clussvc.model.resources.resource_type import TypeDeclaration
     from clussvc.model.security.redaction import Redactor
     from clussvc.model.view import LiveView
@@ -362,6 +363,9 @@ class ClusterAccess(Protocol):
 
     def figures(self, nodes: Sequence[Node]) -> ClusterFigures:
         """Return the current figures of the replicas on these nodes. It waits at most a second for other nodes."""
+
+    def connection_counts(self) -> Sequence[ConnectionCounts]:
+        """Return this node's counters for each address with ResetConnections."""
 
     def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
         """Return the wall-clock time of each node whose clock is known, from readings at most about

@@ -31,6 +31,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from clussvc.comms.authority import NodeIdentity, identity_of
+from clussvc.comms.member_channel import MemberChannel
 from clussvc.comms.request import HANDSHAKE_TIMEOUT_S, JOIN_TIMEOUT_S
 from clussvc.comms.sockets import accept, current_task, describe_error, listen
 from clussvc.comms.tls_connection import TlsConnection
@@ -87,7 +88,7 @@ STALL_TIMEOUT_S = 5.0
 EVICTED_REPLY = b"E"
 """The byte that the server sends to an evicted node, so that it stops reconnecting."""
 
-_REQUEST_KINDS = frozenset((FrameKind.ADDRESSES, FrameKind.NODE_QUERY))
+_REQUEST_KINDS = frozenset((FrameKind.ADDRESSES, FrameKind.NODE_QUERY, FrameKind.CONNECTIONS))
 """The frames of members that are answered on the same connection."""
 
 
@@ -118,6 +119,8 @@ class StreamCallbacks:
     """Called when the given node reports that this node was evicted."""
     on_addresses: Callable[[int, bytes], bytes] = lambda node, announcement: b""
     """Called when a node announces its addresses. Returns the reply."""
+    on_connections: Callable[[int, bytes], bytes] = lambda node, message: b""
+    """Called when a node sends part of a list of client connections. Returns the reply."""
     on_query: Callable[[bytes], bytes] = lambda query: b""
     """Returns the reply to a node query. Only this callback runs in a separate thread and may block."""
 
@@ -265,6 +268,15 @@ class StreamTransport:
                 return False
         connection.write(frame)
         return True
+
+    def open_channel(self, node_id: int, kind: FrameKind) -> MemberChannel:
+        """Open a further connection to a peer, at the address that works now. Blocks. Raises OSError, ClusterError."""
+        with self._lock:
+            peer = self._peers.get(node_id)
+            where = peer.using if peer is not None and peer.connected else None
+        if where is None:
+            raise OSError("it is not connected")
+        return MemberChannel(node_id, where, self._client_tls, kind)
 
     def use_certificates(self, server_tls: ssl.SSLContext, client_tls: ssl.SSLContext, authority: bytes) -> None:
         """Use these contexts and this authority certificate for all new connections."""
@@ -565,6 +577,8 @@ class StreamTransport:
             for kind, payload in requests:
                 if kind is FrameKind.ADDRESSES:
                     answer = self._call.on_addresses(node_id, payload)
+                elif kind is FrameKind.CONNECTIONS:
+                    answer = self._call.on_connections(node_id, payload)
                 else:
                     answer = await asyncio.to_thread(self._call.on_query, payload)
                 connection.write(encode_frame(kind, answer[: FRAME_BYTES_MAX - 1]))

@@ -43,6 +43,10 @@ class FrameKind(IntEnum):
     """
     NODE_QUERY = 11
     """A query about a node or its reply, also on a separate connection; see clussvc.service.queries.node_query."""
+    CONNECTIONS = 12
+    """Part of a list of client connections or its reply, on a separate connection and only from functional level 2 on;
+    see clussvc.resources.connections.replication.
+    """
 
 
 ANONYMOUS_KINDS = frozenset((FrameKind.AUTHORITY_REQUEST, FrameKind.JOIN_REQUEST))

@@ -21,6 +21,7 @@ from clussvc.health.observed import node_state
 from clussvc.health.tolerance import tolerance_obstacle
 from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
+from clussvc.metrics.connections import connection_families
 from clussvc.metrics.databases import database_families
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.health import can_act
@@ -30,6 +31,7 @@ from clussvc.metrics.replication import replication_families
 from clussvc.metrics.status import health_gauges
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.sites import site_of
 from clussvc.model.states import GroupState, InterfaceState, NodeState, ResourceState
 from clussvc.model.view import LiveView
@@ -49,6 +51,7 @@ class MetricsInput:
     """For each node that is up, the reasons why its failure would not be tolerated."""
     tally: EventCounts
     balancers: HostStatuses = field(default_factory=dict)
+    connections: Sequence[ConnectionCounts] = ()
 
 
 def families(data: MetricsInput) -> Iterator[Metric]:
@@ -61,6 +64,7 @@ def families(data: MetricsInput) -> Iterator[Metric]:
     yield from replication_families(data.assessment, known=can_act(data.view))
     yield from database_families(data.assessment)
     yield from mirror_families(data.assessment)
+    yield from connection_families(data.config.name, data.connections)
     yield from farm_families(data.config, known=can_act(data.view))
     yield from host_families(data.config.name, data.balancers)
 

@@ -145,6 +145,7 @@ class _MetricsSource:
             certificates=self._access.certificate_ends(),
             losses=self._outlook.node_failure_problems(config, now_ms=time.time_ns() // 1_000_000) if can_act else {},
             tally=self._tally,
+            connections=self._access.connection_counts(),
             balancers=local_host_statuses(self._access, config) if can_act else {},
         )
         return generate_latest(self).decode()

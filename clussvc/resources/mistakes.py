@@ -20,6 +20,7 @@ from clussvc.model.user_input.known_settings import (
     setting_problems,
 )
 from clussvc.model.user_input.spelling import closest_name
+from clussvc.resources.connections.settings import reset_mistakes
 from clussvc.resources.known_types import find_type
 from clussvc.resources.probe_ports import probe_port_mistakes
 from clussvc.resources.server_mistakes import server_mistakes
@@ -44,6 +45,7 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
         found = [*setting_problems(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
         found += _of_disk(config, owner)
+        found += reset_mistakes(config, owner)
         found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
     else:
         found = [*setting_problems(config, owner, private), *(_of_group(owner) if isinstance(owner, Group) else ())]

@@ -9,6 +9,8 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 _RELOADS_ONLY: Final[Mapping[str, tuple[str, ...]]] = {
+    "IP Address": ("ResetConnections",),
+    "IPv6 Address": ("ResetConnections",),
     "Message Queuing": ("FailIfFull",),
     "Mirrored Disk": ("Verify", "Verified"),
     "PostgreSQL": ("HealthQuery", "HealthDatabase", "StopMode", "Version", "Initialize"),

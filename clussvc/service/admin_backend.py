@@ -25,6 +25,7 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.reports import Report
 from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.resources.figures import ClusterFigures
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.redaction import Redactor
@@ -34,6 +35,7 @@ from clussvc.nlb.host.manager import NlbHostManager
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_rotation import KeyManager
@@ -62,6 +64,7 @@ class Components:
     balancers: NlbHostManager
     certificates: CertificateManager
     clocks: NodeClocks
+    connections: ConnectionResetter
     console: ConsoleManager
     fencing: FencingManager
     heartbeats: HeartbeatNetwork
@@ -259,6 +262,10 @@ class AdminBackend:
     def figures(self, nodes: Sequence[Node]) -> ClusterFigures:
         """Return the current figures of the replicas on these nodes. It waits at most a second for other nodes."""
         return self._figures.collect(nodes)
+
+    def connection_counts(self) -> Sequence[ConnectionCounts]:
+        """Return this node's counters for each address with ResetConnections."""
+        return self._parts.connections.counts()
 
     def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
         """Return the wall clock times of the nodes."""

@@ -24,6 +24,7 @@ from clussvc.comms.named_certificate import load_named_certificate
 from clussvc.comms.reconnect import Reconnector
 from clussvc.comms.request import fetch_authorities
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
+from clussvc.comms.wire import FrameKind
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.consensus.engines import LogEngine
 from clussvc.consensus.log_manager import LogFactory, LogManager
@@ -90,6 +91,7 @@ from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
 from clussvc.service.admin_backend import AdminBackend, Components
 from clussvc.service.agents.server import AgentServer
+from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.hot_restart import Handover, HotRestart, hand_over
 from clussvc.service.log_storage import LogContext, LogStorage
 from clussvc.service.pki.certificates import CertificateManager
@@ -184,6 +186,7 @@ class ClusterService(Runtime):
         self._timing = timing
         self._open_tie_breakers()
         self._open_network(boot, handover.heartbeats if handover else 0)
+        self._open_connection_resets()
         self._open_keys()
         self._open_logs(bootstrap, stored, quorum)
         self._open_hot_restart(handover)
@@ -373,6 +376,7 @@ class ClusterService(Runtime):
                 on_addresses=lambda node, announcement: handle_announcement(
                     self._core.config, NodeId(node), announcement, self._inbox.put
                 ),
+                on_connections=lambda node, message: self._connections.receive(node, message),
                 on_query=lambda query: self._queries.answer(query),
             ),
         )
@@ -383,6 +387,13 @@ class ClusterService(Runtime):
             config=lambda: self._core.config,
             is_member=lambda: self._view.phase is NodePhase.MEMBER,
             reached=self._reached_peers,
+        )
+
+    def _open_connection_resets(self) -> None:
+        self._connections = ConnectionResetter(
+            NodeId(self._node_config.node_id),
+            may_act=lambda: self._core.phase is NodePhase.MEMBER and self.holds_quorum(),
+            connect=lambda node: self._streams.open_channel(node, FrameKind.CONNECTIONS),
         )
 
     def _open_certificates(self) -> None:
@@ -494,6 +505,7 @@ class ClusterService(Runtime):
                 balancers=self._balancers,
                 certificates=self._certificates,
                 clocks=NodeClocks(lambda: self._queries.inquire({"topic": "clock"}, ()), self._clock),
+                connections=self._connections,
                 console=self._console,
                 fencing=self._fencing,
                 heartbeats=self._heartbeats,
@@ -538,6 +550,7 @@ class ClusterService(Runtime):
         config = self._core.config
         if config is not None:
             self._metrics.on_config(config)
+            self._connections.update_config(config)
             self._console.update_config(config)
             self._console.sessions.on_config(config)
         if config is not None and NodeId(self._node_config.node_id) in config.evicted:
@@ -600,6 +613,7 @@ class ClusterService(Runtime):
         self._metrics.stop()
         self._console.stop()
         self._balancers.stop()
+        self._connections.stop()
         self._monitors.close()
         self._agents.stop()
         self._fence_recorder.stop()
@@ -814,6 +828,7 @@ class ClusterService(Runtime):
         self._readiness.update_config(event.config)
         self._balancers.update_config(event.config)
         self._monitors.update_config(event.config)
+        self._connections.update_config(event.config)
         self._metrics.on_config(event.config)
         self._console.update_config(event.config)
         update = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
@@ -953,6 +968,7 @@ class ClusterService(Runtime):
             self._metrics.problem,
         )
         missing += self._notifier.problems(self._core.config) if self._core.config is not None else ()
+        missing += self._connections.problems()
         now = (*problems, self._keys.problem, self._hot_restart.problem, self._file_changed, *missing)
         return (*self._shortcomings, *(each for each in now if each and each not in self._shortcomings))
 

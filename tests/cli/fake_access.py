@@ -355,6 +355,9 @@ class FakeAccess:
             raise ClusterError("balancer-not-here", f"{name!r} is not online on NODE1")
         return answer
 
+    def connection_counts(self) -> tuple[()]:
+        return ()
+
     def statistics(self) -> Mapping[str, int | str]:
         return {"executed": len(self.executed)}
 

@@ -11,7 +11,7 @@ from typing import Final
 
 from clussvc.constraints.availability import essential_resources
 from clussvc.groups.providers import NAME_TYPE
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import dependents_closure, graph_of
@@ -28,20 +28,25 @@ def follows_group(resource: Resource) -> bool:
 
 
 def group_serves(config: Config, resource: Resource, locals_: Mapping[ResourceId, LocalResource]) -> bool:
-    """Return whether every resource that clients of this resource's group need is online and not being stopped.
+    """Return whether every resource that clients of this resource's group need is online and not being stopped."""
+    needed = needed_by_clients(config, config.groups[resource.group])
+    return all(_runs(locals_.get(each.id)) for each in (resource, *needed))
+
+
+def needed_by_clients(config: Config, group: Group) -> list[Resource]:
+    """Return the resources that must be online for the group to serve.
 
     Clients do not need a network name, whose DNS server may be slow. Nor do they need a resource that neither depends
     on an address nor moves the group when it fails.
     """
-    members = list(config.resources_of(resource.group))
+    members = list(config.resources_of(group.id))
     addresses = (each.id for each in members if each.type in ADDRESS_TYPES)
     at_address = set(dependents_closure(graph_of(members), addresses))
-    needed = (
+    return [
         each
-        for each in essential_resources(config, config.groups[resource.group])
+        for each in essential_resources(config, group)
         if each.type != NAME_TYPE and (each.id in at_address or each.restart_action == RESTART_AND_FAIL_OVER)
-    )
-    return all(_runs(locals_.get(each.id)) for each in (resource, *needed))
+    ]
 
 
 def _runs(local: LocalResource | None) -> bool:

@@ -58,12 +58,20 @@ def dump(protocol: int, kind: int, body: bytes) -> list[Message]:
     raise OSError(errno.EAGAIN, "the kernel's table kept changing while it was read")
 
 
+def stream(protocol: int, kind: int, body: bytes) -> Iterator[Message]:
+    """Yield a dump that may be too large to keep. It is not repeated if it changes meanwhile. Raises OSError."""
+    return _replies(protocol, kind, _REQUEST | _DUMP, body)
+
+
 def _exchange(protocol: int, kind: int, flags: int, body: bytes, *, parts: bool = True) -> list[Message]:
-    """Send a request and read the reply to its end, or only one message without ``parts``.
+    return list(_replies(protocol, kind, flags, body, parts=parts))
+
+
+def _replies(protocol: int, kind: int, flags: int, body: bytes, *, parts: bool = True) -> Iterator[Message]:
+    """Send a request and yield the reply to its end, or only one message without ``parts``.
 
     Raises OSError, and InterruptedError for a dump that changed meanwhile.
     """
-    found: list[Message] = []
     interrupted = False
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol) as kernel:
         kernel.settimeout(REPLY_TIMEOUT_S)
@@ -79,10 +87,10 @@ def _exchange(protocol: int, kind: int, flags: int, body: bytes, *, parts: bool 
                         raise OSError(-negative, os.strerror(-negative))
                     if interrupted:
                         raise InterruptedError(errno.EINTR, os.strerror(errno.EINTR))
-                    return found
-                found.append((answer, payload))
+                    return
+                yield answer, payload
             if not parts:
-                return found
+                return
 
 
 def _messages(chunk: bytes) -> Iterator[tuple[int, int, bytes]]:

@@ -27,6 +27,8 @@ NODE_ADDRESS: Final = "Node Address"
 """The type that stands for the owner's own address."""
 ADDRESS_TYPE: Final = "IP Address"
 """Other types can substitute for this one; see :func:`stands_for`."""
+RESET_CONNECTIONS: Final = "ResetConnections"
+"""A property of the address types that needs functional level 2."""
 
 _KIND_NAMES: Final[Mapping[str, str]] = {"D": "a number", "S": "a text", "M": "a list of texts"}
 

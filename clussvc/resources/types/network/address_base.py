@@ -25,6 +25,9 @@ neighbours would use the address as their source, and break when it moves.
 A host prefix (/32 or /128) is the exception: it adds no route, so it is used as configured and on any node. If routers
 deliver it, there is no segment on which to check or announce it. With the property Provider, a cloud API
 directs it to this node (:mod:`.cloud.keeper`).
+
+ResetConnections is carried out by the cluster service (:mod:`clussvc.service.connections.worker`), because it also
+involves the nodes on which the address is not online.
 """
 
 from __future__ import annotations
@@ -45,8 +48,9 @@ from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.linux.net.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.resources.resource_type import RESET_CONNECTIONS, ExclusiveClaim
 from clussvc.resources.cloud.settings import cloud_settings
+from clussvc.resources.reloading import needing_restart
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
@@ -88,6 +92,12 @@ DUPLICATE_CHECK: Final = PropertyInfo(
     default=1,
     maximum=1,
     doc="1: check the network for a duplicate before adding the address. 0: do not.",
+)
+RESET_CONNECTIONS_PROPERTY: Final = PropertyInfo(
+    name=RESET_CONNECTIONS,
+    kind="D",
+    maximum=1,
+    doc="1: after a failover, reset the former owner's TCP connections (tickle ACKs). If unset or 0, clients time out.",
 )
 CLAIMS: Final = (ExclusiveClaim(kind="address", properties=("Address",)),)
 
@@ -203,6 +213,10 @@ class AddressType(ResourceType):
         if settings.provider:
             keeper = self._keeper = AddressKeeper(self.resource, settings)
             keeper.take()
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Accept a change of ResetConnections, which the cluster service reads by itself."""
+        return not needing_restart(self.info.name, changed)
 
     def offline(self) -> None:
         """Remove the address."""

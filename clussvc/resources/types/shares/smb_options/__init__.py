@@ -1,1 +1,0 @@
-"""Optional features of Samba servers and shares, and the administrator's own settings."""
