@@ -11,6 +11,7 @@ from typing import Final
 _RELOADS_ONLY: Final[Mapping[str, tuple[str, ...]]] = {
     "IP Address": ("ResetConnections",),
     "IPv6 Address": ("ResetConnections",),
+    "File Server": ("EncryptData", "Settings"),
     "Message Queuing": ("FailIfFull",),
     "Mirrored Disk": ("Verify", "Verified"),
     "PostgreSQL": ("HealthQuery", "HealthDatabase", "StopMode", "Version", "Initialize"),
