@@ -12,6 +12,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.samba_settings import NAME_PATTERN
 
 if TYPE_CHECKING:
     from clussvc.admin.values import Assigned
@@ -20,6 +21,7 @@ FREE_TEXT_LISTS: Final = frozenset({"Environment", "FurtherShares", "Scopes", "S
 """List properties whose items may contain commas."""
 
 _ASSIGNMENT: Final = r"[\w.-]+\s*="
+_SAMBA_PARAMETER: Final = rf"{NAME_PATTERN}="
 
 _ITEM_STARTS: Final[Mapping[tuple[str, str], str]] = {
     ("", "NotifyWebhookHeaders"): r"[\w-]+:",
@@ -27,6 +29,8 @@ _ITEM_STARTS: Final[Mapping[tuple[str, str], str]] = {
     ("Container", "Volumes"): r"[^:]+:",
     ("DHCP Service", "Scopes"): r"[0-9.]+/[0-9]+(\s+[0-9]|\s+[\w-]+=|$)",
     ("Distributed Transaction Coordinator", "Databases"): _ASSIGNMENT,
+    ("File Server", "Settings"): _SAMBA_PARAMETER,
+    ("File Share", "Settings"): _SAMBA_PARAMETER,
     ("Message Queuing", "Settings"): _ASSIGNMENT,
     ("Network Name", "Services"): r"_\S+\._",
     ("PostgreSQL Copy", "Access"): r"(local|host\w*|include\w*)\s|#",

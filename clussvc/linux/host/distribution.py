@@ -54,6 +54,7 @@ _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "qemu-system": ("qemu-kvm", "qemu-kvm", "qemu"),
     "redis-server": ("redis", "redis", "redis"),
     "samba": ("samba samba-common-tools", "samba samba-common-tools", "samba samba-client"),
+    "samba-vfs-modules": ("samba", "samba", "samba"),
     "valkey-server": ("valkey", "valkey", "valkey"),
 }
 """The packages that replace a Debian package in the families of ``_COLUMNS``. Other packages have one name."""

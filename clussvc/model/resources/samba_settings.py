@@ -87,7 +87,11 @@ _CONTROLLED: Final[Mapping[str, str]] = {
         ),
         ("password server", "the cluster finds the domain controllers; use the property DomainControllers"),
         ("netbios name", "the server's accounts belong to its name; use a Network Name, or the property ComputerName"),
-        ("idmap backend, idmap uid, idmap gid", "it is obsolete; use the File Server's id mapping properties"),
+        ("winbind separator", "the cluster writes the accounts of a domain as DOMAIN\\name; leave it out"),
+        (
+            "idmap backend, idmap uid, idmap gid, idmap config * : backend, idmap config * : range",
+            "the cluster sets it; use the File Server's properties IdMapping, IdRange and OtherIdRange",
+        ),
         (
             "printable, printing, printcap name, load printers, disable spoolss, enable spoolss",
             "a File Server does not print; use a Print Spooler",

@@ -17,6 +17,7 @@ from typing import Any, ClassVar, Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import domains
+from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import ResourceTypeInfo
@@ -24,6 +25,9 @@ from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.smb_conf import problem_with_path
+from clussvc.resources.types.shares.smb_options import server as server_options
+from clussvc.resources.types.shares.smb_options.checks import missing_modules
+from clussvc.resources.types.shares.smb_options.properties import SERVER_PROPERTIES, server_problems
 from clussvc.resources.types.shares.smb_server import (
     PORT,
     PROGRAMS,
@@ -44,7 +48,7 @@ class FileServer(ResourceType):
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="File Server",
         description="The SMB server (Samba) of one virtual name and address, for the File Shares that depend on it.",
-        private=(STATE_DIRECTORY, *domains.PROPERTIES),
+        private=(STATE_DIRECTORY, *domains.PROPERTIES, *SERVER_PROPERTIES),
         version=2,
     )
     processes_only: ClassVar[bool] = True
@@ -58,25 +62,32 @@ class FileServer(ResourceType):
         """Check that StateFolder can be written into smb.conf, and the syntax of the domain's settings."""
         reason = problem_with_path(str(values.get("StateFolder") or ""))
         found = [f"StateFolder is {values['StateFolder']!r}: {reason}"] if reason else []
-        return (*found, *domains.problems(values))
+        return (*found, *domains.problems(values), *server_problems(values))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that Samba is installed, and that nothing listens on the SMB port at the wildcard address."""
+        """Check that Samba and its modules are installed, and that nothing listens on port 445 at all addresses."""
         found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
-        return tuple(f"{reason}: {REMEDY}" for reason in found)
+        return (*(f"{reason}: {REMEDY}" for reason in found), *missing_modules(values))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Check that a running server could start again with this state directory."""
-        return missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        """Check that a running server could start again with this state directory, and run ``testparm``."""
+        problems = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        return problems or server_options.check_config(values, trial)
 
     def online(self) -> None:
         """Start Samba at the addresses of the group."""
         server = server_at(self.resource)
         self.resource.remember({"folder": str(server.directory)})
         self._server = server
-        server.start(self.resource)
+        server.start(self.resource, server_options.options_of(self.resource))
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Apply EncryptData, and the Settings that Samba can reload."""
+        if self._server is None or needing_restart(FileServer.info.name, changed):
+            return False
+        return server_options.reload(self._server, self.resource)
 
     def offline(self) -> None:
         """Stop Samba, which closes the connections of its clients."""

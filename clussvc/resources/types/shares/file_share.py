@@ -18,25 +18,27 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import addresses, on_disk
-from clussvc.resources.sdk.server_checks import missing_directory, rejection
+from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.file_server import STOP_GRACE_MS, FileServer
+from clussvc.resources.types.shares.smb_options import checks, lines
+from clussvc.resources.types.shares.smb_options.properties import SHARE_PROPERTIES, share_problems
+from clussvc.resources.types.shares.smb_options.server import RELOAD_TIMEOUT_MS
 from clussvc.resources.types.shares.smb_server import (
     PORT,
     STATE_DIRECTORY,
     SmbServer,
     run_control_standalone,
+    running_server,
     server_at,
     smb_responds,
 )
 
 CONTROL_TIMEOUT_MS: Final = 3_000
-RELOAD_TIMEOUT_MS: Final = 20_000
-"""Longer than the timeout for stopping, because a slow smbcontrol on a busy node must not make the share fail."""
 NAME_TAKEN: Final = "another share has that name"
 WARNINGS_MAX: Final = 6
 WARNING_LENGTH_MAX: Final = 500
@@ -50,7 +52,7 @@ GROUP_LEAVES: Final = frozenset(
 
 
 class FileShare(ResourceType):
-    """An SMB share. Private properties: those of MSCS, and StateFolder."""
+    """An SMB share. Private properties: those of MSCS, StateFolder, the features of Samba, and Settings."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="File Share",
@@ -104,6 +106,7 @@ class FileShare(ResourceType):
                 doc="Offline caching by clients: 0 chosen by users, 16 documents, 32 programs, 48 none.",
             ),
             STATE_DIRECTORY,
+            *SHARE_PROPERTIES,
         ),
         version=2,
     )
@@ -122,12 +125,12 @@ class FileShare(ResourceType):
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that every value can be written into smb.conf without changing its meaning."""
-        return (*smb_conf.problems(values), *FileServer.check(values))
+        return (*smb_conf.problems(values), *share_problems(values), *FileServer.check(_of_own_server(values)))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that Samba is installed, and that the users and groups of the access list exist."""
-        return (*FileServer.ready(values), *_unknown_accounts(values))
+        """Check that Samba and its modules are installed, and that the users and groups of the access list exist."""
+        return (*FileServer.ready(_of_own_server(values)), *checks.missing_modules(values), *_unknown_accounts(values))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
@@ -136,17 +139,20 @@ class FileShare(ResourceType):
         directory = trial.path_on_disk(path)
         if reason := smb_conf.problem_with_path(str(directory or "")):
             return [f"Path is {str(directory)!r}: {reason}"]
+        server = next((each.properties for each in trial.providers("File Server")), {})
+        if problems := checks.conflicts_with_server(values, server):
+            return problems
         if trial.online:
             problems = [
+                *checks.obstacles(lines.with_server(values, server), directory),
                 *missing_directory(trial, "Path", path),
                 *(f"Security: {each}" for each in _unknown_accounts(values)),
             ]
             if problems := problems or _name_conflict(trial, name, directory):
                 return problems
         settings = smb_conf.global_section("check", ["127.0.0.1"], PORT, str(trial.folder), str(trial.folder))
-        file = trial.write("smb.conf", settings + smb_conf.section(name, str(directory or "/"), values))
-        done = trial.run(["testparm", "--suppress-prompt", "--skip-logic-checks", str(file)])
-        return rejection(trial, "Samba", done.output) if done.status else ()
+        further = lines.share_lines(values, server, checks.is_installed)
+        return checks.run_testparm(trial, settings + smb_conf.section(name, str(directory or "/"), values, further))
 
     def online(self) -> None:
         """Add the share to its server. Start the server first if the share has its own."""
@@ -160,6 +166,7 @@ class FileShare(ResourceType):
         server, owns_server = server_at(self.resource), not self.resource.providers("File Server")
         if not owns_server and not server.exists:
             raise ClusterError("no-file-server", "its File Server does not run on this node", retryable=True)
+        self._check_features(server)
         self.resource.remember({"folder": str(server.directory), "resource": self.resource.id})
         self._server, self._owns_server = server, owns_server
         if owns_server:
@@ -168,6 +175,13 @@ class FileShare(ResourceType):
         with contextlib.suppress(OSError):  # The disk may be full.
             if (marker := self._marker()) is not None:
                 marker.touch()
+
+    def _check_features(self, server: SmbServer) -> None:
+        values = lines.with_server(self._values(), server.options())
+        if obstacles := checks.obstacles(values, self._directory()):
+            raise ClusterError("not-ready", "; ".join(obstacles))
+        if caveat := checks.write_through_caveat(values):
+            self.resource.log_warning(caveat)
 
     def _was_served(self) -> bool:
         marker = self._marker()
@@ -200,6 +214,8 @@ class FileShare(ResourceType):
             return False
         if unknown := _unknown_accounts(self._values()):
             raise ClusterError("user-not-found", f"Security: {'; '.join(unknown)}")
+        if self._server is not None:
+            self._check_features(self._server)
         self._publish()
         return True
 
@@ -220,7 +236,19 @@ class FileShare(ResourceType):
         if self._subdirectories() != self._shared_subdirectories:
             self._publish()
         self._warn_of_unshared(server)
+        self._warn_of_other_resources(server)
         return True
+
+    def _warn_of_other_resources(self, server: SmbServer) -> None:
+        values = self._values()
+        found = [
+            *checks.conflicts_with_server(values, server.options()),
+            *checks.mixed_mac_shares(server.shares_without("fruit") if values.get("MacClients") else ()),
+        ]
+        if found:
+            self.resource.raise_warning("features", "; ".join(found))
+        else:
+            self.resource.clear_warning("features")
 
     def _warn_of_unshared(self, server: SmbServer) -> None:
         displaced = server.displaced(self.resource.id) if self._shared_subdirectories else {}
@@ -282,7 +310,8 @@ class FileShare(ResourceType):
                 self._refused.append(f"the directory {quoted} is not shared: {reason or NAME_TAKEN}")
             else:
                 sections[shown] = directory / name
-        written = {name: smb_conf.section(name, str(path), values) for name, path in sections.items()}
+        further = lines.share_lines(values, server.options(), checks.is_installed)
+        written = {name: smb_conf.section(name, str(path), values, further) for name, path in sections.items()}
         server.set_shares(self.resource.id, written)
         self._shared_subdirectories = names
         try:
@@ -293,8 +322,10 @@ class FileShare(ResourceType):
                 server.remove_shares(self.resource.id, run_control_standalone)
 
     def _subdirectories(self) -> tuple[str, ...]:
-        wanted = self.resource.properties.get("ShareSubDirs") and self._directory().is_dir()
-        return tuple(sorted(_directories_in(self._directory()))) if wanted else ()
+        if not (self.resource.properties.get("ShareSubDirs") and self._directory().is_dir()):
+            return ()
+        snapshots = lines.snapshot_directory(self._values(), self._server.options() if self._server else {})
+        return tuple(sorted(name for name in _directories_in(self._directory()) if name != snapshots))
 
     def _directory(self) -> Path:
         return on_disk(self.resource, text_property(self.resource, "Path"))
@@ -322,12 +353,16 @@ def _as_warnings(problems: Sequence[str]) -> tuple[list[str], Sequence[str]]:
     return texts, ()
 
 
+def _of_own_server(values: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+    """Return the properties of the server that a share runs when it depends on no File Server."""
+    return {name: value for name, value in values.items() if name == STATE_DIRECTORY.name}
+
+
 def _name_conflict(trial: Trial, name: str, directory: Path | None) -> list[str]:
     """Report a running share that is renamed to the name of another. It would fail at its next start."""
     for provider in trial.providers("File Server")[:1] if "ShareName" in trial.changed else ():
-        state = trial.path_on_disk(str(provider.properties.get("StateFolder") or STATE_DIRECTORY.default))
-        server = SmbServer((state / "smb.conf").resolve().parent) if state is not None else None
-        found = server.configured().get(name.casefold()) if server is not None and server.exists else None
+        server = running_server(trial, provider.properties.get("StateFolder"))
+        found = server.configured().get(name.casefold()) if server is not None else None
         # A section with the same directory is this share's own.
         if found is not None and f" path = {directory}\n" not in found[1]:
             return [f"ShareName: the server already has a share {name!r}; choose another name"]

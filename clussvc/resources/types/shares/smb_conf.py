@@ -157,8 +157,8 @@ def global_section(name: str, addresses: Sequence[str], port: int, state: str, d
     return "\n    ".join(("[global]", *lines)) + "\n"
 
 
-def section(name: str, path: str, values: Mapping[str, PropertyValue]) -> str:
-    """Return the section of one share, from the properties of a File Share."""
+def section(name: str, path: str, values: Mapping[str, PropertyValue], further: Sequence[str] = ()) -> str:
+    """Return the section of one share, from the properties of a File Share and ``further`` lines."""
     users = values.get("MaxUsers", 0)
     lines = [
         f"path = {path}",
@@ -168,6 +168,7 @@ def section(name: str, path: str, values: Mapping[str, PropertyValue]) -> str:
         f"msdfs root = {'yes' if values.get('IsDfsRoot') else 'no'}",
         *([] if users in NO_LIMIT else [f"max connections = {users}"]),
         *(["browseable = no"] if name.endswith("$") else []),
+        *further,
     ]
     return "\n    ".join((f"[{name}]", *lines)) + "\n"
 

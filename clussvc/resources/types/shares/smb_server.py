@@ -4,6 +4,7 @@ One resource starts and stops the server, and others add and remove their shares
 they share a directory on the node that is named after the address::
 
     smb-192.0.2.10/global       the settings with which the server was started
+    smb-192.0.2.10/options      the File Server's features and Settings that are in effect
     smb-192.0.2.10/shares/ID    the shares of one resource
     smb-192.0.2.10/holders      the directory that has each share name
     smb-192.0.2.10/smb.conf     the settings and the shares, replaced atomically
@@ -38,9 +39,12 @@ from clussvc.model.ids import ResourceId
 from clussvc.resources.sdk.paths import addresses, link_from_disk, node_run_directory, on_disk
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Process, Resource, text_property
+from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import smb_names
 from clussvc.resources.types.shares.smb_conf import global_section, problem_with_path
+from clussvc.resources.types.shares.smb_options.lines import server_text
+from clussvc.resources.types.shares.smb_options.properties import Values
 
 PORT: Final = 445
 PROGRAMS: Final = ("smbd", "smbcontrol")
@@ -83,8 +87,8 @@ class SmbServer:
 
     # --- for the resource that runs it --------------------------------------------------------------------------------
 
-    def start(self, resource: Resource) -> None:
-        """Start the server for a resource, and wait until it replies."""
+    def start(self, resource: Resource, options: Values | None = None) -> None:
+        """Start the server for a resource, and wait until it replies. Only a File Server has ``options``."""
         where = addresses(resource)
         self.directory.mkdir(mode=0o755, exist_ok=True)
         if not self._is_claimed():
@@ -100,7 +104,7 @@ class SmbServer:
         names = resource.providers("Network Name")
         name = str(names[0].Name) if names else resource.name
         (self.directory / "global").write_text(global_section(name, where, PORT, str(state), str(self.directory)))
-        self._write_smb_conf()
+        self.set_options(options or {})
         link_from_disk(resource, state / "smb.conf", self.settings)
         try:
             # smbd kills its whole process group when it exits. That is safe, because it gets a session of its own.
@@ -111,6 +115,20 @@ class SmbServer:
         except ClusterError:
             resource.log_error(f"the end of Samba's log, {state}/log.smbd: {_last_line(state / 'log.smbd')}")
             raise
+
+    def set_options(self, options: Values) -> None:
+        """Write the features and Settings of a File Server into the configuration."""
+        with self._locked():
+            replace_file(self.directory / "options", json.dumps(options).encode(), mode=0o600)
+            self._write_smb_conf()
+
+    def options(self) -> Values:
+        """Return the features and Settings of the File Server that are in effect."""
+        try:
+            stored = json.loads((self.directory / "options").read_bytes())
+        except FileNotFoundError:
+            return {}
+        return {name: tuple(value) if isinstance(value, list) else value for name, value in stored.items()}
 
     def stop(self, resource: Resource, grace_ms: int) -> None:
         """Stop the server, or kill it if ``grace_ms`` is 0."""
@@ -186,7 +204,9 @@ class SmbServer:
                     f"another File Share already has the name {name!r} on this server: give this one another "
                     "ShareName, or a File Server with its own address",
                 )
-            (self.directory / "shares" / _file_name(resource)).write_text("".join(sections.values()))
+            file = self.directory / "shares" / _file_name(resource)
+            file.touch(0o600)  # Settings may hold passwords.
+            file.write_text("".join(sections.values()))
             self._choose_holders()
             self._write_smb_conf()
 
@@ -195,6 +215,13 @@ class SmbServer:
         files = (self.directory / "shares").iterdir()
         firsts = ((file, each) for file in files for each in list(_sections(file).items())[:1])
         return {name.casefold(): (unquote(file.name), text) for file, (name, text) in firsts}
+
+    def shares_without(self, module: str) -> list[str]:
+        """Return the names of the served shares that do not use a VFS module."""
+        served = _sections(self.settings).items()
+        return [
+            name for name, text in served if name != "global" and module not in _setting(text, "vfs objects").split()
+        ]
 
     def displaced(self, resource: ResourceId) -> dict[str, str]:
         """Return the resource's subdirectory shares that are not served, each with the directory that has its name."""
@@ -268,13 +295,21 @@ class SmbServer:
         for name, text in (each for sections in files for each in sections[1:]):
             if holders.get(name.casefold()) in (None, _setting(text, "path")):
                 chosen.setdefault(name.casefold(), text)
-        replace_file(self.settings, "".join([(self.directory / "global").read_text(), *chosen.values()]).encode())
+        head = (self.directory / "global").read_text() + server_text(self.options(), chosen.values())
+        replace_file(self.settings, "".join([head, *chosen.values()]).encode(), mode=0o600)
 
 
 def server_at(resource: Resource) -> SmbServer:
     """Return the server for the resource's addresses: the first one that runs, or else that of the first address."""
     all_of_them = [SmbServer(node_run_directory(resource) / f"smb-{address}") for address in addresses(resource)]
     return next((server for server in all_of_them if server.exists), all_of_them[0])
+
+
+def running_server(trial: Trial, state_folder: object) -> SmbServer | None:
+    """Return the server with this StateFolder if it runs on the node that checks a change."""
+    state = trial.path_on_disk(str(state_folder or STATE_DIRECTORY.default))
+    server = SmbServer((state / "smb.conf").resolve().parent) if state is not None else None
+    return server if server is not None and server.exists else None
 
 
 def smb_responds(address: str) -> bool:
@@ -284,7 +319,9 @@ def smb_responds(address: str) -> bool:
     request = head + struct.pack("<HHHHI16xQ2H", 36, len(dialects), 1, 0, 0, 0, *dialects)
     with socket.create_connection((address, PORT), timeout=REPLY_TIMEOUT_S) as connection:
         connection.sendall(struct.pack(">I", len(request)) + request)
-        return connection.recv(8)[4:] == b"\xfeSMB"
+        reply = connection.recv(8)
+        # With ``hosts allow``, a healthy server may turn this node away with a negative session response.
+        return reply[4:] == b"\xfeSMB" or reply[:1] == b"\x83"
 
 
 def run_control_standalone(argv: Sequence[str]) -> None:

@@ -1,0 +1,1 @@
+"""Optional features of Samba servers and shares, and the administrator's own settings."""

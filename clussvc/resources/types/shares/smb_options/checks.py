@@ -1,0 +1,123 @@
+"""Checks of features and settings on a node: Samba's modules, the file system, and ``testparm``."""
+
+from __future__ import annotations
+
+import errno
+import functools
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.resources.config_check import Remark
+from clussvc.resources.sdk.server_checks import rejection
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.needs import package_hint
+from clussvc.resources.types.shares.smb_options.lines import SYNC_MODULE, needed_modules, writes_through
+from clussvc.resources.types.shares.smb_options.properties import Values, cancelled, settings_of
+
+BUILD_OPTIONS_TIMEOUT_S: Final = 10.0
+_NEED_ATTRIBUTES: Final = ("WindowsAcls", "Streams", "MacClients")
+_IGNORED: Final = (
+    (r'Unknown parameter encountered: "(.*)"', "Samba has no parameter {!r}; correct its name (see man smb.conf)"),
+    (r"Global parameter (.*) found in service", "{!r} applies to the whole server; put it in a File Server's Settings"),
+)
+"""Messages with which Samba skips a line and still succeeds."""
+
+
+def modules_remedy() -> str:
+    """Return the remedy for a missing module."""
+    return f"install the package {package_hint('samba-vfs-modules')}"
+
+
+def is_installed(module: str) -> bool:
+    """Return whether this node's Samba has a VFS module. It asks smbd only if the usual directories lack the module."""
+    program, name = shutil.which("smbd"), module.partition(":")[0]
+    if program is None:
+        return False
+    prefix = Path(program).resolve().parent.parent
+    if any(any(prefix.glob(f"{each}/samba/vfs/{name}.so")) for each in ("lib64", "lib/*-linux-*")):
+        return True
+    try:
+        options = _build_options(program)
+    except (OSError, subprocess.SubprocessError):
+        return False
+    directory = re.search(r"MODULESDIR: (.*)", options)
+    built_in = f"vfs_{name}" in options.partition("Builtin modules:")[2].split()
+    return built_in or (directory is not None and Path(directory[1], "vfs", f"{name}.so").exists())
+
+
+@functools.cache
+def _build_options(program: str) -> str:
+    return subprocess.check_output([program, "-b"], text=True, timeout=BUILD_OPTIONS_TIMEOUT_S, start_new_session=True)
+
+
+def missing_modules(values: Values) -> list[str]:
+    """Report the modules that a resource needs and this node lacks. Samba would refuse every client of the share."""
+    return [
+        f"{name} needs Samba's module {module}, which this node lacks: "
+        f"{'correct its name, or ' if name == 'Settings' else ''}{modules_remedy()}"
+        for module, name in (needed_modules(values).items() if shutil.which("smbd") else ())
+        if not is_installed(module)
+    ]
+
+
+def missing_attributes(values: Values, directory: Path) -> list[str]:
+    """Report a feature that needs extended attributes where the directory's file system has none."""
+    needing = [name for name in _NEED_ATTRIBUTES if values.get(name)]
+    try:
+        if needing:
+            os.getxattr(directory, "user.DOSATTRIB")
+    except OSError as error:
+        if error.errno == errno.ENOTSUP:
+            return [f"{needing[0]} needs extended attributes, which {directory} lacks: use ext4, XFS or btrfs"]
+    return []
+
+
+def obstacles(values: Values, directory: Path | None) -> list[str]:
+    """Report what keeps this node from serving a share with these features."""
+    return [*missing_modules(values), *(missing_attributes(values, directory) if directory else ())]
+
+
+def write_through_caveat(values: Values) -> str:
+    """Describe what writing through does not cover on a node without its module; empty if nothing is missing."""
+    if not writes_through(values) or is_installed(SYNC_MODULE):
+        return ""
+    return f"Samba's module {SYNC_MODULE} is missing, so a crash can undo a rename or a deletion: {modules_remedy()}"
+
+
+def conflicts_with_server(share: Values, server: Values) -> list[str]:
+    """Report the features of a share that its File Server rules out."""
+    if share.get("Guest") and server.get("EncryptData"):
+        return ["Guest: the File Server has EncryptData, which guests cannot use; set that on the other shares instead"]
+    return [
+        f"the File Server's {each}" for each in cancelled({**share, "Settings": settings_of(server), "EncryptData": 0})
+    ]
+
+
+def mixed_mac_shares(others: Sequence[str]) -> list[str]:
+    """Report the shares that lack Apple's extensions beside one that has them."""
+    return [
+        f"MacClients: a Mac that opens the share {name!r} first loses Apple's extensions on all shares; set "
+        "MacClients on the File Server"
+        for name in others[:1]
+    ]
+
+
+def run_testparm(trial: Trial, text: str) -> list[str]:
+    """Return the problems that ``testparm`` finds in a configuration, including the lines that Samba would skip."""
+    file = trial.write("smb.conf", text)
+    # Asking for one parameter keeps the configuration, which may hold passwords, out of the output.
+    options = ("--suppress-prompt", "--skip-logic-checks", "--debuglevel=1", "--parameter-name=smb ports")
+    done = trial.run(["testparm", *options, str(file)])
+    skipped = [f"Settings: {said.format(name)}" for each, said in _IGNORED for name in re.findall(each, done.output)]
+    if skipped:
+        return list(dict.fromkeys(skipped))
+    if done.status or "Ignoring invalid value" in done.output:
+        return rejection(trial, "Samba", done.output)
+    if deprecated := sorted(set(re.findall(r'The "(.*)" option is deprecated', done.output))):
+        trial.remark(Remark.WARNING, f"Samba has deprecated {', '.join(map(repr, deprecated))}")
+    return []

@@ -1,0 +1,76 @@
+"""Declarations of the properties that select Samba's features, and the rules for combining them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources import samba_settings
+from clussvc.model.resources.samba_settings import ACCESS_LISTS, ENCRYPTION, key_of, split
+from clussvc.resources.type_info import PropertyInfo
+
+Values = Mapping[str, PropertyValue]
+
+
+def _switch(name: str, doc: str) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="D", maximum=1, doc=doc)
+
+
+SERVER_PROPERTIES: Final = (
+    _switch("EncryptData", "1: all sessions must be encrypted, which needs SMB 3 and excludes guests."),
+    _switch("MacClients", "1: all shares offer Apple's SMB extensions and alternate data streams."),
+    PropertyInfo(name="Settings", kind="M", doc="Further lines of the global section of smb.conf, as NAME = VALUE."),
+)
+SHARE_PROPERTIES: Final = (
+    _switch("WriteThrough", "1 or unset: a write is on the disk before it is acknowledged. 0: a crash can lose it."),
+    _switch("WindowsAcls", "1: files keep NTFS-style ACLs, with deny entries and inheritance."),
+    _switch("Streams", "1: files can have alternate data streams, up to the size of an extended attribute."),
+    _switch("ShadowCopies", "1: clients see the snapshots in the file system's .snapshots as previous versions."),
+    _switch("MacClients", "1: Apple's SMB extensions and streams. With several shares, set it on the File Server."),
+    _switch("Guest", "1: clients without an account get the rights that Security gives to Everyone."),
+    _switch("EncryptData", "1: access to this share must be encrypted, which needs SMB 3."),
+    PropertyInfo(name="Settings", kind="M", doc="Further lines of the share's section of smb.conf, as NAME = VALUE."),
+)
+_NEEDED_BY: Final = {"ntaclsupport": ("WindowsAcls",), "easupport": ("Streams", "MacClients")}
+"""Parameters that must not be turned off while one of these properties is set."""
+
+
+def settings_of(values: Values) -> tuple[str, ...]:
+    """Return the items of Settings. An empty item, which clearing the property can leave, is dropped."""
+    lines = values.get("Settings")
+    return tuple(line for line in lines if line.strip()) if isinstance(lines, tuple) else ()
+
+
+def server_problems(values: Values) -> Iterator[str]:
+    """Yield the problems with these properties of a File Server."""
+    yield from samba_settings.problems(settings_of(values), "server")
+    if values.get("Domain") and "workgroup" in samba_settings.by_key(settings_of(values)):
+        yield "Settings: 'workgroup' follows from the property Domain; remove it"
+    yield from cancelled(values)
+
+
+def share_problems(values: Values) -> Iterator[str]:
+    """Yield the problems with these properties of a File Share."""
+    yield from samba_settings.problems(settings_of(values), "share")
+    yield from cancelled(values)
+    names = {key_of(name): name for name, _ in map(split, settings_of(values))}
+    lists, security = [name for key, name in names.items() if key in ACCESS_LISTS], values.get("Security")
+    if lists and security:
+        yield f"Settings: {lists[0]!r} would replace a part of Security; give the access list in only one of them"
+    elif names.keys() & ACCESS_LISTS - {"validusers", "invalidusers"} == {"writelist"}:
+        yield "Settings: 'write list' has no effect, because every user can write; add 'read only = yes'"
+    if values.get("Guest") and values.get("EncryptData"):
+        yield "Guest and EncryptData exclude each other, because a guest has no key; turn one of them off"
+    granted = [who.strip().casefold() for who in security[::3]] if isinstance(security, tuple) else []
+    if values.get("Guest") and granted and "everyone" not in granted:
+        yield "Guest: guests get the rights of Everyone, and Security gives none; add Everyone,grant,R"
+
+
+def cancelled(values: Values) -> Iterator[str]:
+    """Yield the Settings that would turn off a feature which a property turns on."""
+    for name, value in map(split, settings_of(values)):
+        needing = _NEEDED_BY.get(key_of(name), ()) if samba_settings.is_false(value) else ()
+        for each in ("EncryptData",) if key_of(name) == ENCRYPTION else needing:
+            if values.get(each):
+                yield f"Settings: {name!r} would cancel {each}; remove one of them"

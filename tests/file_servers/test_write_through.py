@@ -1,0 +1,60 @@
+"""WriteThrough: what a client has seen acknowledged is on the disk when the file system loses its cache."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from tests.adapters.resources.types.conftest import machine, needs, run_directory, site  # noqa: F401
+from tests.adapters.resources.types.shares.samba import Samba, crash, mounted
+
+pytestmark = needs(smbd="samba", smbclient="smbclient")
+
+CONTENT = os.urandom(300_000)
+OPERATIONS = {
+    "write": ("put {full} new", "cmp {full} new"),
+    "overwrite": ("put {full} old", "cmp {full} old"),
+    "empty file": ("put {empty} new", "test -e new"),
+    "mkdir": ("mkdir new", "test -d new"),
+    "rename": ("rename old folder/new", "test -e folder/new -a ! -e old"),
+    "delete": ("del old", "test ! -e old"),
+    "rmdir": ("rmdir folder", "test ! -e folder"),
+    "server-side copy": ("scopy old new", "cmp old new"),
+}
+"""Commands of smbclient, each with a shell command that succeeds if its effect is there."""
+
+
+def lost_operations(site, file_system, **values):  # noqa: F811
+    """Crash right after each operation, because the next one could commit it. Return those whose effect is gone."""
+    image, point = site.disk / "image", site.disk / "data"
+    files = {"full": site.disk / "full", "empty": site.disk / "empty"}
+    files["full"].write_bytes(CONTENT)
+    files["empty"].touch()
+    site.run("truncate", "-s", "320M", image)
+    site.run(f"mkfs.{file_system}", "-q", image)
+    # The journal must not be committed by a timer.
+    options = ("-o", "loop,commit=600" if file_system == "ext4" else "loop", image)
+    samba, lost = Samba(site), set()
+    for name, (command, effect) in OPERATIONS.items():
+        with mounted(site, point, *options):
+            prepare = "rm -rf new old folder; mkdir -m 777 folder; echo text > old; chmod 666 old; sync -f ."
+            site.run("sh", "-ec", f"cd {point}; {prepare}")
+            share = samba.share("data", Path="data", **values)
+            assert "NT_STATUS" not in samba.client("data", command.format(**files))
+            crash(site, point)
+            site.kill(share)
+        with mounted(site, point, *options):
+            if "kept" not in site.run("sh", "-c", f"cd {point}; {effect.format(**files)} && echo kept", check=False):
+                lost.add(name)
+    return lost
+
+
+@pytest.mark.parametrize("file_system", ["ext4", "xfs"])
+@pytest.mark.parametrize("features", [{}, {"WindowsAcls": 1, "MacClients": 1, "ShadowCopies": 1}], ids=["plain", "all"])
+def test_acknowledged_operations_survive_a_crash_by_default(site, file_system, features):  # noqa: F811
+    assert set() == lost_operations(site, file_system, **features)
+
+
+def test_they_are_lost_without_write_through(site):  # noqa: F811
+    assert set(OPERATIONS) == lost_operations(site, "ext4", WriteThrough=0)
