@@ -24,7 +24,14 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, check_cloud_settings
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, text_property
-from clussvc.resources.types.network.address_base import CLAIMS, DUPLICATE_CHECK, NETWORK, AddressType, Announcer
+from clussvc.resources.types.network.address_base import (
+    CLAIMS,
+    DUPLICATE_CHECK,
+    NETWORK,
+    RESET_CONNECTIONS_PROPERTY,
+    AddressType,
+    Announcer,
+)
 from clussvc.resources.types.network.cloud.providers import provider_problems
 from clussvc.resources.types.network.duplicate_check import CheckDuration
 from clussvc.resources.types.network.probe_port import PROBE_PORT_PROPERTY, port_problems
@@ -49,6 +56,7 @@ class IPv6Address(AddressType):
             ),
             NETWORK,
             DUPLICATE_CHECK,
+            RESET_CONNECTIONS_PROPERTY,
             PROBE_PORT_PROPERTY,
             *CLOUD_PROPERTIES,
         ),
