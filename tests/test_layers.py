@@ -89,7 +89,10 @@ WORKS_WITHOUT_A_SERVICE = {
         "clussvc.admin.document",
         "clussvc.admin.restore.restoring",
     ),
-    "cluster_cli.file_servers": ("clussvc.resources.types.shares.smb_conf", "clussvc.resources.types.shares.nfs.access"),
+    "cluster_cli.file_servers": (
+        "clussvc.resources.types.shares.smb_conf",
+        "clussvc.resources.types.shares.nfs.access",
+    ),
     "cluster_cli.lab": ("clussvc.linux.process.cgroups", "clussvc.linux.host.distribution"),
 }
 """Further imports. Commands validate future nodes and read backups locally. The import of a file server checks names
