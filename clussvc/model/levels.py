@@ -22,6 +22,9 @@ from typing import Final
 LEVEL_MAX: Final = 2
 """The newest level that this release supports."""
 
+MULTIPATH_LEVEL: Final = 2
+"""From this level on, multipath devices get persistent reservations. Earlier releases could not take them over."""
+
 LEVEL_ON_THE_WIRE_MAX: Final = 3
 """The highest level that a node may announce in heartbeats to releases before 0.3.0. Later releases read levels up to
 34 (clussvc/native/heartbeat_core.h), which a node may announce once the cluster is at level 2."""

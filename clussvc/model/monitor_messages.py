@@ -128,6 +128,8 @@ class ResourceSpec:
     """For the replica of a mirrored disk: the in-sync set and the owner."""
     suspend_ms: int = 0
     """How long the resource may stay suspended after the lease expires. 0 terminates it instead."""
+    level: int = 0
+    """The functional level of the cluster."""
 
 
 # --- Commands (service to monitor) ------------------------------------------------------------------------------------

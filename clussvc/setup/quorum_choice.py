@@ -15,13 +15,15 @@ from pathlib import Path
 
 from clussvc.global_update.apply.quorum.change import check_quorum, set_quorum
 from clussvc.global_update.updates import SetQuorum
+from clussvc.linux.storage.multipath import maps
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices.discovery import candidates, examine, is_multipath
+from clussvc.quorum.devices.discovery import candidates, examine
 from clussvc.quorum.devices.factory import device_opener, names_quorum_type, open_device
 from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import (
@@ -170,7 +172,11 @@ def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *
         refusal = set_quorum(config, SetQuorum(quorum=example, voters_version=config.voters_version))
         if isinstance(refusal, Report):
             raise ClusterError(refusal.code, refusal.message)
-    return choose(wanted, file, base_index=base_index, generation=generation, present=present)
+    chosen = choose(wanted, file, base_index=base_index, generation=generation, present=present)
+    if config.level < MULTIPATH_LEVEL and chosen is not present and maps.map_at(chosen.device):
+        # A node of an earlier release cannot register while one of its paths is down.
+        return replace(chosen, reservations=False)
+    return chosen
 
 
 def prepare(
@@ -215,6 +221,8 @@ def _prepare_existing(
     present: Quorum | None,
     pause: Callable[[float], None],
 ) -> Quorum:
+    if problem := maps.single_path_problem(location):
+        raise ClusterError("device-unsuitable", problem)
     facts = examine(location)
     if facts.used_by:
         # Force does not override this: the disk is in use right now.
@@ -239,7 +247,7 @@ def _prepare_existing(
         )
         quorum = _quorum_of(block, wanted, location, device)
         if unused is not None:
-            return replace(quorum, reservations=_can_reserve(location, device))
+            return replace(quorum, reservations=_can_reserve(device))
         check_free(
             location,
             facts,
@@ -249,7 +257,7 @@ def _prepare_existing(
             force=wanted.force,
             pause=pause,
         )
-        quorum = replace(quorum, reservations=_can_reserve(location, device))
+        quorum = replace(quorum, reservations=_can_reserve(device))
         # Erase the old superblock first, so that a half-prepared disk is not a quorum disk.
         device.write(0, bytes(SECTOR_BYTES))
         device.write(FIRST_SLOT_SECTOR, bytes((FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR) * SECTOR_BYTES))
@@ -276,13 +284,13 @@ def _quorum_of(block: Superblock, wanted: QuorumRequest, location: str, device: 
     return quorum
 
 
-def _can_reserve(location: str, device: QuorumDevice) -> bool:
+def _can_reserve(device: QuorumDevice) -> bool:
     """Return whether this machine can really register with the disk.
 
     A disk that lists its registrants may still refuse: some targets cannot keep registrations across a power failure,
     which Linux always requests.
     """
-    if not device.reservations or is_multipath(location):
+    if not device.reservations:
         return False
     key = secrets.randbits(63) + 1
     try:

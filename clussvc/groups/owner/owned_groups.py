@@ -625,6 +625,7 @@ class OwnedGroups:
             journey=self._migrations.get(resource.id),
             group_serves=follows_group(resource) and self._serves(config, resource),
             suspend_ms=limit_ms and limit_ms + SUSPENSION_MARGIN_MS,
+            level=config.level,
         )
 
     def _serves(self, config: Config, resource: Resource) -> bool:

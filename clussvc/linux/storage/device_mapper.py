@@ -18,10 +18,13 @@ _HEADER: Final = struct.Struct("=3I3IiI8xQ264x")
 _TARGET: Final = struct.Struct("=QQiI16s")
 """struct dm_target_spec: first sector, length, status, offset of the next target, and type."""
 _REQUEST: Final = 0xC138FD00
-_SUSPEND_OR_RESUME, _LOAD_TABLE, _TABLE_STATUS = 6, 9, 12
+_SUSPEND_OR_RESUME, _LOAD_TABLE, _TABLE_STATUS, _MESSAGE = 6, 9, 12, 14
+_WHOLE_TABLE: Final = 1 << 4
 _SUSPEND, _BUFFER_FULL, _SKIP_LOCKFS, _NO_FLUSH = 1 << 1, 1 << 8, 1 << 10, 1 << 11
 STATUS_BYTES: Final = 1 << 18
 """Room for the status of several thousand targets."""
+TARGET_STATUS_BYTES: Final = 1 << 14
+"""Room for the status of a multipath target with several hundred paths."""
 
 
 def target_types(number: int) -> set[str]:
@@ -36,6 +39,21 @@ def target_types(number: int) -> set[str]:
         *_, offset, name = _TARGET.unpack_from(reply, start + offset)
         found.add(name.partition(b"\0")[0].decode())
     return found
+
+
+def target_status(number: int, *, table: bool = False) -> str:
+    """Return the status of the device's first target (``dmsetup status``), or its parameters (``dmsetup table``)."""
+    reply = _call(_TABLE_STATUS, number, _NO_FLUSH | (_WHOLE_TABLE if table else 0), bytes(TARGET_STATUS_BYTES))
+    *_, start, count, _, flags, _ = _HEADER.unpack_from(reply)
+    if flags & _BUFFER_FULL:
+        raise OSError(errno.E2BIG, "its device mapper table is too large")
+    begin = start + _TARGET.size
+    return reply[begin : reply.index(0, begin)].decode() if count else ""
+
+
+def send_message(number: int, text: str) -> None:
+    """Send a message to the device's first target (``dmsetup message``)."""
+    _call(_MESSAGE, number, 0, bytes(8) + text.encode() + bytes(8))
 
 
 def hold_requests(device: str) -> None:

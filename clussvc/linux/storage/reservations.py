@@ -1,19 +1,19 @@
 """Persistent reservations through the kernel (linux/pr.h), with which a disk itself rejects other hosts' writes.
 
-A reservation covers the whole disk; the kernel offers none on partitions. A multipath device passes it to all its
-paths. The kernel is the registrant, and remains so however often the device is opened.
+A reservation covers the whole disk; the kernel offers none on partitions. The kernel is the registrant, and remains
+so however often the device is opened. For dm-multipath devices, see :mod:`clussvc.linux.storage.multipath`.
 """
 
 from __future__ import annotations
 
 import ctypes
 import errno
-import fcntl
 import struct
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.storage import nvme, scsi
+from clussvc.linux.storage import nvme, scsi, scsi_generic
+from clussvc.linux.storage.scsi_generic import ATTENTIONS_MAX, COMMAND_TIMEOUT_MS, Ioctl, ioctl_status
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 
@@ -41,50 +41,10 @@ and without its do-not-retry flag.
 """
 CHECK_CONDITIONS: Final = (0x2, 0x8000002)
 """The SAM-5 status CHECK CONDITION, as newer and older kernels return it. They do not return the sense data."""
-ATTENTIONS_MAX: Final = 8
-"""Maximum number of unit attentions (changed registrations, a reset) that a SCSI disk reports before it executes a
-command. The command must be repeated after each.
-"""
 UNUSED_KEY: Final = 1
 
-SG_IO: Final = 0x2285
 NVME_ID: Final = 0x4E40
 NVME_IO: Final = 0xC0484E43
-_FROM_DEVICE: Final = -3
-_SENSE_BYTES: Final = 96
-COMMAND_TIMEOUT_MS: Final = 5_000
-
-Ioctl = Callable[[int, int, bytearray], int]
-"""Like ioctl(2): it may change the argument, and returns the result of the call."""
-
-
-class ScsiCommand(ctypes.Structure):
-    """struct sg_io_hdr of scsi/sg.h."""
-
-    _fields_ = (
-        ("interface", ctypes.c_int),
-        ("direction", ctypes.c_int),
-        ("command_bytes", ctypes.c_ubyte),
-        ("sense_bytes", ctypes.c_ubyte),
-        ("pieces", ctypes.c_ushort),
-        ("data_bytes", ctypes.c_uint),
-        ("data", ctypes.c_void_p),
-        ("command", ctypes.c_void_p),
-        ("sense", ctypes.c_void_p),
-        ("timeout_ms", ctypes.c_uint),
-        ("flags", ctypes.c_uint),
-        ("pack", ctypes.c_int),
-        ("user", ctypes.c_void_p),
-        ("status", ctypes.c_ubyte),
-        ("masked_status", ctypes.c_ubyte),
-        ("message_status", ctypes.c_ubyte),
-        ("sense_written", ctypes.c_ubyte),
-        ("host_status", ctypes.c_ushort),
-        ("driver_status", ctypes.c_ushort),
-        ("residual", ctypes.c_int),
-        ("duration", ctypes.c_uint),
-        ("info", ctypes.c_uint),
-    )
 
 
 class NvmeCommand(ctypes.Structure):
@@ -118,7 +78,7 @@ class Reservations:
         self._file = file
         self._name = name
         self._lost = lost
-        self._ioctl = ioctl or _ioctl_status
+        self._ioctl = ioctl or ioctl_status
 
     def are_supported(self) -> bool:
         """Return whether the disk supports reservations. Raises ClusterError(``device-lost``).
@@ -193,35 +153,7 @@ class Reservations:
             return None
 
     def _scsi_registrants(self) -> Registrants:
-        generation, keys = scsi.keys_of(self._scsi_query(scsi.persistent_reserve_in(scsi.READ_KEYS)))
-        holder = scsi.holder_of(self._scsi_query(scsi.persistent_reserve_in(scsi.READ_RESERVATION)))
-        return Registrants(keys=keys, holder=holder, generation=generation)
-
-    def _scsi_query(self, command: bytes) -> bytes:
-        """Send a SCSI command and return its data. Raises OSError if this is not a SCSI disk or the command fails."""
-        answer = ctypes.create_string_buffer(scsi.PERSISTENT_RESERVE_IN_BYTES)
-        sense = ctypes.create_string_buffer(_SENSE_BYTES)
-        words = ctypes.create_string_buffer(command, len(command))
-        header = ScsiCommand(
-            interface=ord("S"),
-            direction=_FROM_DEVICE,
-            command_bytes=len(command),
-            sense_bytes=_SENSE_BYTES,
-            data_bytes=len(answer),
-            data=ctypes.addressof(answer),
-            command=ctypes.addressof(words),
-            sense=ctypes.addressof(sense),
-            timeout_ms=COMMAND_TIMEOUT_MS,
-        )
-        for _ in range(ATTENTIONS_MAX + 1):
-            argument = bytearray(header)
-            failed = self._ioctl(self._file, SG_IO, argument)
-            reply = ScsiCommand.from_buffer(argument)
-            if not (failed or reply.status or reply.host_status):
-                return answer.raw
-            if reply.status not in CHECK_CONDITIONS:
-                break
-        raise OSError(errno.EIO, f"status {reply.status:#x}, host status {reply.host_status:#x}")
+        return scsi_generic.registrants(self._file, self._ioctl)
 
     def _nvme_registrants(self) -> Registrants:
         for form in (nvme.EXTENDED, 0):
@@ -258,13 +190,3 @@ class Reservations:
             raise ClusterError("reservation-conflict", f"{self._name} refuses to let this node {what} it")
         if status:
             raise ClusterError("device-lost", f"{self._name} returned status {status:#x} when asked to {what} it")
-
-
-def _ioctl_status(file: int, request: int, argument: bytearray) -> int:
-    """Call ioctl and return zero or the device's status.
-
-    fcntl.ioctl returns either the changed argument or the status, never both. A mutable buffer selects the status.
-    """
-    if not argument:
-        return int(fcntl.ioctl(file, request))
-    return int(fcntl.ioctl(file, request, argument, True))

@@ -12,6 +12,7 @@ only partition, and only if the disk supports reservations.
 from __future__ import annotations
 
 import contextlib
+import errno
 import hashlib
 import os
 import stat
@@ -19,8 +20,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.storage.multipath import maps
+from clussvc.linux.storage.multipath.paths import paths_of, read_registrants
 from clussvc.linux.storage.reservations import Reservations
 from clussvc.model.errors import ClusterError
+from clussvc.ports import Registrants
 
 _HALF: Final = 1 << 32
 _SYSTEM: Final = Path("/sys")
@@ -38,8 +42,7 @@ def _number(text: str) -> int:
 def whole_disk(device: str, system: Path = _SYSTEM) -> str:
     """Return the disk that a file system on this device has to itself; empty if it is shared or the device is stacked.
 
-    Multipath devices are excluded: each path registers separately, a path added later is not registered, and a dead
-    path blocks the registration of all.
+    Multipath devices are reserved path by path; see :mod:`clussvc.linux.storage.multipath.registration`.
     """
     number = os.stat(device).st_rdev
     directory = (system / "dev" / "block" / f"{os.major(number)}:{os.minor(number)}").resolve()
@@ -52,19 +55,32 @@ def whole_disk(device: str, system: Path = _SYSTEM) -> str:
     return f"/dev/{directory.name.replace('!', '/')}"
 
 
-def reports_reservations(device: str) -> bool | None:
-    """Return whether the underlying disk reports its registrants, or None if there is no such device. Writes
-    nothing.
+def reports_reservations(device: str, *, multipath: bool = True) -> bool | None:
+    """Return whether the underlying disk reports its registrants, or None if there is no such device. Writes nothing.
+
+    Without ``multipath``, a multipath device counts as having none.
     """
     try:
         if not stat.S_ISBLK(os.stat(device).st_mode):
             return None
+        if found := maps.whole_map(device):
+            return multipath and found.is_scsi() and _map_reports_reservations(found)
         if not (disk := whole_disk(device)):
             return False
         with _opened(disk) as kernel:
             return kernel.registrants() is not None
     except (OSError, ClusterError):
         return None
+
+
+def _map_reports_reservations(disk: maps.MultipathMap) -> bool:
+    try:
+        read_registrants(paths_of(disk))
+    except OSError as error:
+        if error.errno != errno.EOPNOTSUPP:
+            raise
+        return False
+    return True
 
 
 def reserve(disk: str, key: int) -> bool:
@@ -81,7 +97,18 @@ def take_over(kernel: Reservations, disk: str, key: int) -> bool:
     if not kernel.are_supported():
         return False
     known = kernel.registrants()
-    others = known.all - {key} if known is not None else frozenset()
+    others = former_owners(known, disk, key) if known is not None else frozenset()
+    kernel.register(key)
+    for other in others:
+        _preempt(kernel, key, other)
+    if not holds(kernel, key):
+        kernel.reserve(key)
+    return True
+
+
+def former_owners(known: Registrants, disk: str, key: int) -> frozenset[int]:
+    """Return the other nodes' keys for the same resource. Raises ClusterError(``owned-elsewhere``) for any other."""
+    others = known.all - {key}
     foreign = [other for other in others if other // _HALF != key // _HALF]
     if foreign:
         raise ClusterError(
@@ -90,12 +117,7 @@ def take_over(kernel: Reservations, disk: str, key: int) -> bool:
             "clear the reservation with sg_persist (package sg3-utils): --out --register-ignore --param-sark=1 "
             f"{disk}, then --out --clear --param-rk=1 {disk}",
         )
-    kernel.register(key)
-    for other in others:
-        _preempt(kernel, key, other)
-    if not holds(kernel, key):
-        kernel.reserve(key)
-    return True
+    return others
 
 
 def _preempt(kernel: Reservations, key: int, other: int) -> None:

@@ -74,6 +74,11 @@ def sense_of(text: str) -> Sense | None:
     return Sense(key=int(found["key"]), ascq=int(found["ascq"], 16)) if found else None
 
 
+def sense_key(sense: bytes) -> int:
+    """Return the sense key of raw sense data, which have the fixed or the descriptor format."""
+    return sense[1 if sense[0] & 0x7E == 0x72 else 2] & 0x0F
+
+
 # --- Commands ---------------------------------------------------------------------------------------------------------
 
 

@@ -14,7 +14,7 @@ import hashlib
 import os
 import re
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -67,9 +67,10 @@ def device_of(group: str, volume: str) -> str:
     return f"/dev/mapper/{group.replace('-', '--')}-{volume.replace('-', '--')}"
 
 
-def take_group(group: str, resource: str) -> str:
+def take_group(group: str, resource: str, before_writing: Callable[[], None] = lambda: None) -> str:
     """Assign a volume group to this machine. Returns a warning for the log, or an empty string.
 
+    ``before_writing`` is called once the group is known to be this resource's.
     Raises ClusterError: ``no-disk``, ``owned-elsewhere``, ``no-system-id``, ``autoactivation``.
     """
     mine = _own_system_id()
@@ -82,6 +83,7 @@ def take_group(group: str, resource: str) -> str:
             f"the volume group {group} belongs to the machine {theirs!r}. Bring the group online there first, or "
             f"release it there: vgchange --systemid '' {group}",
         )
+    before_writing()
     if theirs != mine:
         extra = f'local{{extra_system_ids=["{theirs}"]}}' if theirs else ""
         _lvm("vgchange", "-y", "--systemid", mine, group, config=extra)
@@ -123,14 +125,15 @@ def unlisted_devices(group: str) -> str:
     """
     if not Path(os.environ.get("LVM_SYSTEM_DIR", "/etc/lvm"), "devices/system.devices").exists():
         return ""
-    hidden = _disks_of(group, "--devicesfile", "") - _disks_of(group)
+    hidden = disks_of(group, "--devicesfile", "") - disks_of(group)
     if not hidden:
         return ""
     commands = "; ".join(f"lvm lvmdevices --adddev {each}" for each in sorted(hidden))
     return f"the LVM devices file of this node lacks disks of the volume group {group}: run '{commands}'"
 
 
-def _disks_of(group: str, *options: str) -> set[str]:
+def disks_of(group: str, *options: str) -> set[str]:
+    """Return the physical volumes of a volume group."""
     _, output = _run_lvm(
         "pvs", *options, "--readonly", "--foreign", "--noheadings", "--separator", "|", "-o", "vg_name,pv_name"
     )

@@ -9,17 +9,18 @@ from __future__ import annotations
 import errno
 import os
 
-from clussvc.linux.storage.reservations import Ioctl, Reservations
+from clussvc.linux.storage.reservations import Reservations
+from clussvc.linux.storage.scsi_generic import Ioctl
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.discovery import examine
 from clussvc.quorum.devices.shared_file import SharedFile, device_error
 
 
-class BlockDevice(SharedFile):
-    """A :class:`clussvc.ports.QuorumDevice` on a block device."""
+class ExclusiveDevice(SharedFile):
+    """A block device that is opened exclusively, without reservations."""
 
-    def __init__(self, path: str, ioctl: Ioctl | None = None) -> None:
+    def __init__(self, path: str) -> None:
         """Raises ClusterError: ``device-lost``, ``device-unsuitable``."""
         try:
             super().__init__(path, os.O_EXCL)
@@ -31,6 +32,14 @@ class BlockDevice(SharedFile):
                     f"{path} is in use on this node: {used_by}. Free it, or choose another disk",
                 ) from error
             raise
+
+
+class BlockDevice(ExclusiveDevice):
+    """A :class:`clussvc.ports.QuorumDevice` on a block device."""
+
+    def __init__(self, path: str, ioctl: Ioctl | None = None) -> None:
+        """Raises ClusterError: ``device-lost``, ``device-unsuitable``."""
+        super().__init__(path)
         self._kernel = Reservations(self._file, f"quorum disk {path}", lambda error: device_error(path, error), ioctl)
         try:
             self.reservations = self._kernel.are_supported()

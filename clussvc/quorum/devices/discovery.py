@@ -195,20 +195,6 @@ def stable_name(path: str, directory: Path = Path("/dev/disk/by-id")) -> str:
     return path
 
 
-def is_multipath(path: str, sys: Path = Path("/sys")) -> bool:
-    """Return whether the disk is a multipath device.
-
-    Each path registers separately. A path added later is not registered, and a dead path blocks registration for all,
-    so reservations are not relied on for such disks.
-    """
-    try:
-        number = os.stat(path).st_rdev
-        uuid = (sys / "dev" / "block" / f"{os.major(number)}:{os.minor(number)}" / "dm" / "uuid").read_text()
-    except OSError:
-        return False
-    return uuid.startswith("mpath-")
-
-
 def over_fabric(name: str, sys: Path = Path("/sys")) -> bool:
     """Return whether an NVMe disk, such as nvme0n1, is attached over a network."""
     device = sys / "block" / name / "device"

@@ -6,10 +6,13 @@ import os
 import stat
 from collections.abc import Callable
 
+from clussvc.linux.storage.multipath import maps
+from clussvc.linux.storage.multipath.paths import ScsiPath, paths_of
 from clussvc.model.errors import ClusterError
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices.block_device import BlockDevice
+from clussvc.quorum.devices.block_device import BlockDevice, ExclusiveDevice
 from clussvc.quorum.devices.iscsi import IscsiDevice
+from clussvc.quorum.devices.multipath_device import MultipathDevice
 from clussvc.quorum.devices.shared_file import SharedFile, device_error
 from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
 from clussvc.quorum.devices.type_protocol import parse_url
@@ -53,7 +56,20 @@ def open_device(spec: str, *, initiator: str, timeout_ms: int) -> QuorumDevice:
     except OSError as error:
         raise device_error(spec, error) from error
     if stat.S_ISBLK(mode):
-        return BlockDevice(spec)
+        return _open_block_device(spec)
     if stat.S_ISREG(mode):
         return SharedFile(spec)
     raise ClusterError("device-unsuitable", f"{spec} is neither a file nor a block device")
+
+
+def _open_block_device(path: str) -> QuorumDevice:
+    if problem := maps.single_path_problem(path):
+        raise ClusterError("device-unsuitable", problem)
+    disk = maps.map_at(path)
+    if disk is None:
+        return BlockDevice(path)
+    if not any(disk.directory.glob("slaves/*")):
+        raise ClusterError("device-lost", f"quorum disk {path} has no path; check that this node can reach the storage")
+    if not disk.is_scsi():
+        return ExclusiveDevice(path)
+    return MultipathDevice(path, lambda: paths_of(disk, writable=True), ScsiPath(disk.directory.name))

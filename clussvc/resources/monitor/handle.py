@@ -362,6 +362,10 @@ class ResourceHandle:
         return self.spec.instances
 
     @property
+    def level(self) -> int:
+        return self.spec.level
+
+    @property
     def copies(self) -> int:
         return self.spec.copies
 

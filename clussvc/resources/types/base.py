@@ -195,6 +195,10 @@ class Resource(Protocol):
         """The number of instances of its parallel group; 0 if its group runs on one node."""
 
     @property
+    def level(self) -> int:
+        """The functional level of the cluster. Nodes of earlier releases may be members while it is below theirs."""
+
+    @property
     def copies(self) -> int:
         """The number of replicas if this is a replica resource, one of whose instances is promoted; otherwise 0."""
 

@@ -20,11 +20,9 @@ from clussvc.linux.storage.reservations import (
     REGISTER,
     RELEASE,
     RESERVE,
-    SG_IO,
-    Ioctl,
     NvmeCommand,
-    ScsiCommand,
 )
+from clussvc.linux.storage.scsi_generic import SG_IO, Ioctl, ScsiCommand
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.block_device import BlockDevice

@@ -24,10 +24,9 @@ from clussvc.linux.storage.reservations import (
     REGISTER,
     RELEASE,
     RESERVE,
-    SG_IO,
     NvmeCommand,
-    ScsiCommand,
 )
+from clussvc.linux.storage.scsi_generic import SG_IO, ScsiCommand
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.ports import QuorumDevice

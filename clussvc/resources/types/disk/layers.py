@@ -6,6 +6,7 @@ Other nodes are kept from using the disk as follows:
 - A disk, or its only partition: a persistent reservation, if the disk supports them. Otherwise only the cluster's own
   rules protect it.
 - A logical volume (VG/LV): the system ID of the volume group.
+- A multipath device, its only partition, or a logical volume on those: a persistent reservation on all paths.
 
 An encrypted disk (LUKS) is opened on top of that. Each step is added to the undo record before it is taken, and
 ``release_layers`` undoes the steps in reverse order.
@@ -37,10 +38,13 @@ from clussvc.linux.storage.file_systems import (
 )
 from clussvc.linux.storage.mount_namespaces import describe_process
 from clussvc.linux.storage.mounts import mount_at, mounts
+from clussvc.linux.storage.multipath import maps
+from clussvc.linux.storage.multipath.queueing import without_queueing
 from clussvc.linux.storage.unmounting import MountedDisk, release
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.resources.types.base import Resource, text_property
+from clussvc.resources.types.disk import multipath_disks
 from clussvc.resources.types.disk.suspension import remove_barrier
 
 LOCK_TIMEOUT_MS: Final = 100_000
@@ -62,6 +66,7 @@ class Handles:
 
     until_mounted: contextlib.ExitStack
     """Closes all of them."""
+    multipath: multipath_disks.MultipathDisks
     image_lock: int = -1
     """The one that locks an image file, as the loop device does."""
 
@@ -75,6 +80,7 @@ def acquire(
     """
     device = _device_of(resource, disk, record_step, handles)
     record_step(below=device)
+    handles.multipath.watch(device)
     if not is_free(device):
         raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(device)}")
     if is_write_protected(device) and "ro" not in text_property(resource, "MountOptions").split(","):
@@ -93,9 +99,7 @@ def acquire(
 def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: Handles) -> str:
     if names := volumes.split_name(disk):
         record_step(volume=disk)
-        if warning := volumes.take_group(names[0], resource.id):
-            resource.log_warning(warning)
-        return volumes.activate(*names)
+        return _activate(resource, *names, record_step, handles)
     try:
         kind = os.stat(disk).st_mode
         if stat.S_ISREG(kind):
@@ -115,13 +119,31 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: 
         ) from error
     if not stat.S_ISBLK(kind):
         raise ClusterError("no-disk", f"{disk} is neither a block device nor a plain file")
-    _reserve(resource, disk, record_step)
+    if problem := maps.single_path_problem(disk):
+        raise ClusterError("no-disk", problem)
+    _reserve(resource, disk, record_step, handles)
     return os.path.realpath(disk)
 
 
-def _reserve(resource: Resource, disk: str, record_step: RecordStep) -> None:
+def _activate(resource: Resource, group: str, volume: str, record_step: RecordStep, handles: Handles) -> str:
+    with contextlib.ExitStack() as locks:
+
+        def reserve() -> None:
+            if maps.all_maps():
+                key = reserved_disks.key_of(f"volume group {group}", resource.node_name)
+                handles.multipath.reserve(sorted(volumes.disks_of(group)), key, record_step, locks)
+
+        if warning := volumes.take_group(group, resource.id, reserve):
+            resource.log_warning(warning)
+        return volumes.activate(group, volume)
+
+
+def _reserve(resource: Resource, disk: str, record_step: RecordStep, handles: Handles) -> None:
     whole = reserved_disks.whole_disk(disk)
     key = reserved_disks.key_of(resource.id, resource.node_name)
+    with contextlib.ExitStack() as locks:
+        if handles.multipath.reserve([disk], key, record_step, locks):
+            return
     if whole:
         record_step(reserved=whole, key=key)
         if reserved_disks.reserve(whole, key):
@@ -144,6 +166,8 @@ def find_fault(record: Mapping[str, Any], size_before: int) -> str:
     disk = record.get("reserved")
     if disk and not reserved_disks.is_reserved(disk, record["key"]):
         return f"another machine has taken the reservation of {disk}"
+    if name := multipath_disks.lost_reservation(record):
+        return f"another machine has taken the reservation of the multipath device {name}"
     return ""
 
 
@@ -175,6 +199,16 @@ def release_layers(
     record: Mapping[str, Any], *, grace_s: float, sync_s: float | None, warn: Callable[[str], None]
 ) -> None:
     """Unmount the disk and undo every layer. Raises ClusterError(``still-running``) if anything remains."""
+    # A clean stop waits for a path, up to the limit that applies while the disk is online.
+    with without_queueing(maps.maps_under(record.get("below", "")) if sync_s is not None else ()):
+        _close_layers(record, grace_s, sync_s, warn)
+    # Only now can no write of this node be waiting in a queue.
+    if reserved := record.get("reserved"):
+        reserved_disks.release_reservation(reserved, record["key"])
+    multipath_disks.release(record, sync_s)
+
+
+def _close_layers(record: Mapping[str, Any], grace_s: float, sync_s: float | None, warn: Callable[[str], None]) -> None:
     if device := record.get("device"):
         disk = MountedDisk(
             device=device,
@@ -193,8 +227,6 @@ def release_layers(
             volumes.remove_mapping(volumes.device_of(*names))  # The disk may belong to another node by now.
         else:
             volumes.deactivate(*names)
-    if reserved := record.get("reserved"):
-        reserved_disks.release_reservation(reserved, record["key"])
 
 
 def find_use(disk: str) -> str | Activity:

@@ -20,6 +20,8 @@ from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage import file_systems, mounts, unmounting, volumes
 from clussvc.linux.storage.file_systems import FileSystem
 from clussvc.linux.storage.free_space import free_space
+from clussvc.linux.storage.multipath import maps
+from clussvc.linux.storage.multipath.queueing import without_queueing
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
@@ -36,6 +38,7 @@ from clussvc.resources.types.disk.fsck import (
     diagnose_mount_failure,
     run_with_progress,
 )
+from clussvc.resources.types.disk.multipath_disks import MultipathDisks
 from clussvc.resources.types.disk.space import SPACE_WARNING, space_warning
 from clussvc.resources.types.needs import missing
 
@@ -122,6 +125,7 @@ class PhysicalDisk(ResourceType):
         self._size = 0
         """The size of the disk in bytes at the last check."""
         self._image_lock = -1
+        self._multipath = MultipathDisks(resource)
         self._closing = threading.Lock()
         self._suspension: suspension.DiskSuspension | None = None
 
@@ -159,6 +163,8 @@ class PhysicalDisk(ResourceType):
             return (*filter(None, of_lvm or [volumes.unlisted_devices(names[0])]), *of_point)
         if not os.path.exists(disk):
             return (f"this node cannot access the disk {disk}", *of_point)
+        if problem := maps.single_path_problem(disk):
+            return (problem, *of_point)
         tools = file_systems.KINDS.get(str(values["FileSystem"]), file_systems.UNKNOWN_KIND)
         return (*missing(programs=("mount", "blkid", *tools.quick[:1])), *of_point)
 
@@ -177,9 +183,10 @@ class PhysicalDisk(ResourceType):
                 "a disk is mounted on one node at a time, but its group runs on several: use the nodes' local disks",
             )
         mount_point.prepare(self.resource, point)
+        self._multipath = MultipathDisks(self.resource)
         self._record(point=point)
         with contextlib.ExitStack() as until_mounted:
-            handles = layers.Handles(until_mounted)
+            handles = layers.Handles(until_mounted, self._multipath)
             device, found = self._acquire(disk, handles)
             check_identity(self.resource, disk, found, exclusive=not (self._undo_record or {}).get("shared"))
             check_before_mount(self.resource, disk, device, found, lambda: self._replay_log(disk, device, point, found))
@@ -187,6 +194,7 @@ class PhysicalDisk(ResourceType):
             if handles.image_lock >= 0:
                 self._image_lock = os.dup(handles.image_lock)
         self._check_space(point)
+        self._multipath.update_warning()
 
     def _disk(self) -> str:
         return text_property(self.resource, "Disk")
@@ -234,6 +242,7 @@ class PhysicalDisk(ResourceType):
         if self._find_fault() is not None or self._undo_record is None:
             return False
         self._check_space(self._undo_record["point"])
+        self._multipath.update_warning()
         return True
 
     def _check_space(self, point: str) -> None:
@@ -304,6 +313,7 @@ class PhysicalDisk(ResourceType):
     def discard(self) -> None:
         """Shut the suspended file system down and thaw it, so that killed processes can close their files."""
         if (suspended := self._suspension) is not None:
+            self._multipath.is_terminating = True
             suspended.discard()
 
     # --- stopping -----------------------------------------------------------------------------------------------------
@@ -319,6 +329,7 @@ class PhysicalDisk(ResourceType):
 
     def terminate(self) -> None:
         """Unmount without a grace period. A node that has lost its lease has little time to flush."""
+        self._multipath.is_terminating = True
         self.discard()
         self._release(0, RUNDOWN_SYNC_S if self.resource.reason is StateChangeReason.RUNDOWN else SYNC_S)
 
@@ -333,6 +344,7 @@ class PhysicalDisk(ResourceType):
         self.close()
         if self._undo_record is not None:
             layers.release_layers(self._undo_record, grace_s=grace_s, sync_s=sync_s, warn=self.resource.log_warning)
+            self._multipath.stop()
             self._undo_record = None
             self.resource.forget()
 
@@ -345,5 +357,6 @@ class PhysicalDisk(ResourceType):
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Release the disk that a dead monitor acquired."""
         if record.get("suspended"):
-            suspension.discard_after_crash(record)
+            with without_queueing(maps.maps_under(record["device"])):
+                suspension.discard_after_crash(record)
         layers.release_layers(record, grace_s=0, sync_s=SYNC_S, warn=lambda text: None)

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from clussvc.linux.storage import mount_options, volumes
 from clussvc.linux.storage.file_systems import ENCRYPTED, KINDS, FileSystem, recognise
+from clussvc.linux.storage.multipath.maps import single_path_problem
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.config_check import Trial
@@ -20,6 +21,9 @@ def problems(values: Mapping[str, PropertyValue], trial: Trial) -> Iterator[str]
     disk, kind, signature = (str(values[name]) for name in ("Disk", "FileSystem", "Signature"))
     if trial.online and "disk" in changed and not volumes.split_name(disk) and not os.path.exists(disk):
         yield f"the disk {disk} does not exist on the node where the resource is online; correct Disk"
+    if (not changed or "disk" in changed) and (problem := single_path_problem(disk)):
+        yield problem
+        return
     found = _file_system_on(disk, trial)
     if kind and (not changed or changed & {"filesystem", "disk"}):
         # A disk that has never been online may still be waiting for its mkfs.

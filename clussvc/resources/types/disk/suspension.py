@@ -26,6 +26,7 @@ from clussvc.linux.storage.write_barriers import LOOP, MAPPER, PARTITION, WriteB
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import STILL_RUNNING
+from clussvc.resources.types.disk import multipath_disks
 
 KINDS: Final = ("ext4", "xfs")
 """The file systems that can be shut down without flushing."""
@@ -150,6 +151,8 @@ class DiskSuspension:
         # These may wait for the disk, and must not delay a discard.
         if record.get("reserved"):
             reserved_disks.confirm_reservation(record["reserved"], record["key"])
+        if name := multipath_disks.lost_reservation(record, alone=True):
+            raise ClusterError("disk-lost", f"the reservation of {name} was taken or cleared during the suspension")
         if names := volumes.split_name(record.get("volume", "")):
             volumes.confirm_group(names[0])
         with self._lock:

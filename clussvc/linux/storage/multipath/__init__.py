@@ -1,0 +1,1 @@
+"""dm-multipath devices, and persistent reservations on their paths. See docs/decisions/multipath.md."""

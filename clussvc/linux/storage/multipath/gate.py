@@ -1,0 +1,162 @@
+"""Keeps the unregistered paths of a reserved disk out of its multipath map.
+
+The device mapper passes a reservation conflict to the file system instead of trying another path, so such a path must
+get no requests. Each has a file in the disk's *waiting directory*:
+
+- A path that is in the map is removed from it by multipathd, and added again later. Its file is not empty.
+- A new path is announced by a udev rule, which creates an empty file and delays the event until the file is gone.
+  multipathd learns of a path only when udev has finished with it.
+
+The directory is the only state, so any process can continue the work of one that has died.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.storage.multipath import maps
+from clussvc.linux.storage.multipath.maps import MultipathMap
+from clussvc.linux.storage.multipath.paths import DiskPath, ScsiPath
+
+UDEV: Path = Path("/run/udev")
+TOOL_TIMEOUT_S: Final = 30.0
+EVENT_DELAY_S: Final = 20
+"""The longest time for which udev delays a new path."""
+
+
+def _run(*argv: str) -> str:
+    """Return the output of a program, or the reason why it has none."""
+    try:
+        done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=TOOL_TIMEOUT_S)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return str(error)
+    return (done.stdout or done.stderr).strip()
+
+
+class PathGate:
+    """The paths of one map, and those that wait to join it. The methods raise OSError."""
+
+    def __init__(self, disk: MultipathMap) -> None:
+        self.disk = disk
+        name = hashlib.sha256(disk.uuid.encode()).hexdigest()[:16]
+        self._directory = UDEV / f"clussvc-{name}"
+        self._rule = UDEV / "rules.d" / f"99-clussvc-{name}.rules"
+        self._identity = ""
+
+    def has_own_key(self) -> bool:
+        """Return whether multipathd registers a key of its own on this disk, as it does for fence_mpath."""
+        return _run("multipathd", "getprkey", "map", self.disk.directory.name).startswith("0x")
+
+    def install(self) -> None:
+        """Begin to delay new paths."""
+        self._identity = next(filter(None, map(maps.disk_identity, self.disk.paths())), "")
+        self._directory.mkdir(parents=True, exist_ok=True)
+        if not self._identity:
+            return
+        file, pattern = f"{self._directory}/%k", re.sub(r"[^A-Za-z0-9.]", "?", self._identity)
+        script = (
+            f": >>{file} || exit 0; for i in `seq {10 * EVENT_DELAY_S}`; do test -e {file} || exit 0; sleep 0.1; done; "
+            f"echo late >{file}"
+        )
+        self._rule.parent.mkdir(exist_ok=True)
+        self._rule.write_text(
+            f'ACTION=="add", SUBSYSTEM=="block", ENV{{DEVTYPE}}=="disk", ATTRS{{wwid}}=="{pattern}", '
+            f"RUN+=\"/bin/sh -c '{script}'\"\n"
+        )
+        _run("udevadm", "control", "--reload", "--timeout", "2")
+
+    def uninstall(self) -> None:
+        """Stop delaying paths, and have multipathd add those that wait. It does not wait for multipathd."""
+        self._rule.unlink(missing_ok=True)
+        if removed := [name for name in self.waiting() if self._end_wait(name)]:
+            script = 'for path; do multipathd add path "$path"; done >/dev/null 2>&1 &'
+            _run("sh", "-c", f"exec >/dev/null 2>&1; {script}", "sh", *removed)
+        with contextlib.suppress(OSError):
+            self._directory.rmdir()
+
+    def members(self) -> dict[str, bool]:
+        """Return the paths in the map, and whether the kernel uses each."""
+        return self.disk.paths()
+
+    def waiting(self) -> list[str]:
+        """Return the paths that are kept out of the map."""
+        return sorted(each.name for each in self._directory.glob("*"))
+
+    def path(self, name: str) -> DiskPath:
+        """Return the path with this name."""
+        return ScsiPath(name)
+
+    def is_ours(self, name: str) -> bool:
+        """Return whether the name still belongs to a path of this disk. The kernel reuses names."""
+        return os.path.exists(f"/dev/{name}") and maps.disk_identity(name) == self._identity
+
+    def take_out(self, name: str) -> None:
+        """Remove a path from the map, and let it wait."""
+        (self._directory / name).write_text("removed\n")
+        answer = _run("multipathd", "del", "path", name)
+        if name in self.members():
+            raise OSError(0, f"multipathd did not remove the unregistered path {name} ({answer})")
+
+    def let_in(self, name: str) -> None:
+        """End the wait of a path, which has been registered."""
+        file = self._directory / name
+        if file.read_text() and name not in self.members():
+            answer = _run("multipathd", "add", "path", name)
+            if name not in self.members():
+                raise OSError(0, f"multipathd did not add the path {name} ({answer})")
+        self.forget(name)
+
+    def forget(self, name: str) -> None:
+        """Drop a path from those that wait."""
+        self._end_wait(name)
+
+    def _end_wait(self, name: str) -> bool:
+        """Delete the file of a path, and return whether multipathd must be told to add it."""
+        file = self._directory / name
+        try:
+            text = file.read_text()
+            file.unlink()
+        except FileNotFoundError:
+            return False
+        return bool(text)
+
+    @contextlib.contextmanager
+    def claimed(self, name: str) -> Iterator[None]:
+        """Open a path exclusively. The kernel refuses that while it is in a map, and lets no map add it meanwhile."""
+        file = os.open(f"/dev/{name}", os.O_RDONLY | os.O_EXCL | os.O_CLOEXEC)
+        try:
+            yield
+        finally:
+            os.close(file)
+
+
+def count_paths(disk: MultipathMap) -> tuple[list[str], list[str]]:
+    """Return the working paths of a map, and those that have failed or wait for their registration."""
+    try:
+        members = disk.paths()
+        waiting = [name for name in PathGate(disk).waiting() if name not in members]
+    except OSError:
+        return [], []
+    return [name for name in members if members[name]], [name for name in members if not members[name]] + waiting
+
+
+def path_problem(disk: MultipathMap) -> str:
+    """Return the problem and its remedy if the map has lost a path or has no redundancy; else an empty string."""
+    working, failed = count_paths(disk)
+    remedy = "check the storage connections with 'multipath -ll'"
+    if failed:
+        total = len(working) + len(failed)
+        return (
+            f"the multipath device {disk.name} has lost {len(failed)} of {total} paths ({', '.join(failed)}); {remedy}"
+        )
+    if len(working) < 2:
+        # The kernel deletes a path that has been down for long.
+        return f"the multipath device {disk.name} has {'only one' if working else 'no'} path; {remedy}"
+    return ""
