@@ -6,8 +6,8 @@ import os
 
 import pytest
 
-from tests.adapters.resources.types.conftest import machine, needs, run_directory, site  # noqa: F401
-from tests.adapters.resources.types.shares.samba import Samba, crash, mounted
+from tests.adapters.resources.types.conftest import FIRST, machine, needs, run_directory, site  # noqa: F401
+from tests.adapters.resources.types.shares.samba import USER, Samba, crash, mounted
 
 pytestmark = needs(smbd="samba", smbclient="smbclient")
 
@@ -54,6 +54,21 @@ def lost_operations(site, file_system, **values):  # noqa: F811
 @pytest.mark.parametrize("features", [{}, {"WindowsAcls": 1, "MacClients": 1, "ShadowCopies": 1}], ids=["plain", "all"])
 def test_acknowledged_operations_survive_a_crash_by_default(site, file_system, features):  # noqa: F811
     assert set() == lost_operations(site, file_system, **features)
+
+
+@pytest.mark.parametrize(("option", "kept"), [("commit=600", False), ("commit=600,sync", True)])
+def test_a_changed_acl_survives_only_with_the_mount_option_sync(site, option, kept):  # noqa: F811
+    image, point = site.disk / "image", site.disk / "data"
+    site.run("mkfs.ext4", "-q", image, "32M")
+    samba = Samba(site)
+    with mounted(site, point, "-o", f"loop,{option}", image):
+        site.run("sh", "-ec", f"cd {point}; install -o {USER} /dev/null old; sync -f .")
+        share = samba.share("data", Path="data", WindowsAcls=1)
+        site.run("smbcacls", f"//{FIRST}/data", "old", "-U", f"{USER}%{USER}", "--add", "ACL:Everyone:DENIED/0/D")
+        crash(site, point)
+        site.kill(share)
+    with mounted(site, point, "-o", "loop", image):
+        assert kept == ("security.NTACL" in site.run("getfattr", "-m", "-", point / "old"))
 
 
 def test_they_are_lost_without_write_through(site):  # noqa: F811

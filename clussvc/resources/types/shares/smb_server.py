@@ -43,6 +43,7 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import smb_names
 from clussvc.resources.types.shares.smb_conf import global_section, problem_with_path
+from clussvc.resources.types.shares.smb_options.identity import keep_sid
 from clussvc.resources.types.shares.smb_options.lines import server_text
 from clussvc.resources.types.shares.smb_options.properties import Values
 
@@ -106,6 +107,7 @@ class SmbServer:
         (self.directory / "global").write_text(global_section(name, where, PORT, str(state), str(self.directory)))
         self.set_options(options or {})
         link_from_disk(resource, state / "smb.conf", self.settings)
+        keep_sid(resource, self.settings, state, _setting(self.settings.read_text(), "netbios name"))
         try:
             # smbd kills its whole process group when it exits. That is safe, because it gets a session of its own.
             self._process = resource.start_process(
