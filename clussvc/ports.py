@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from clussvc.model.config import Node
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
@@ -102,6 +102,14 @@ class Registrants:
     def all(self) -> frozenset[int]:
         """All registered keys and the holder's key."""
         return frozenset(self.keys) | ({self.holder} if self.holder else frozenset())
+
+
+@runtime_checkable
+class HasPaths(Protocol):
+    """Additional method of a quorum device that is reached through several paths."""
+
+    def path_problem(self) -> str:
+        """Return which paths are lost, and the remedy after a semicolon; empty if none is. It does not block."""
 
 
 class QuorumDevice(Protocol):

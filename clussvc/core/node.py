@@ -87,7 +87,14 @@ from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
-from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost, DiskRewritten, YieldDisk
+from clussvc.quorum.disk.messages import (
+    DiskChecked,
+    DiskLeaseRenewed,
+    DiskLost,
+    DiskPathsChecked,
+    DiskRewritten,
+    YieldDisk,
+)
 from clussvc.quorum.switch import log_switch_blocker
 from clussvc.quorum.witness import WitnessAnswered
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
@@ -401,7 +408,7 @@ class NodeCore:
                     self._release(reason)
             case DiskLeaseRenewed() | DiskLost() | YieldDisk():
                 self._disk_ownership_changed(event)
-            case DiskChecked() | DiskRewritten():
+            case DiskChecked() | DiskPathsChecked() | DiskRewritten():
                 self._quorum.disk_checked(event)
             case _:
                 assert_never(event)

@@ -21,7 +21,14 @@ from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.model.states import NodePhase
 from clussvc.model.witness import Witness
 from clussvc.quorum.device_access import QuorumAccess
-from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost, DiskRewritten, YieldDisk
+from clussvc.quorum.disk.messages import (
+    DiskChecked,
+    DiskLeaseRenewed,
+    DiskLost,
+    DiskPathsChecked,
+    DiskRewritten,
+    YieldDisk,
+)
 from clussvc.quorum.disk_ownership import DiskOwnership
 from clussvc.quorum.lease import QuorumLease
 from clussvc.quorum.majority import votes_needed
@@ -195,9 +202,12 @@ class QuorumState:
             )
         return acquired
 
-    def disk_checked(self, event: DiskChecked | DiskRewritten) -> None:
+    def disk_checked(self, event: DiskChecked | DiskPathsChecked | DiskRewritten) -> None:
         """Log the result of a disk check, or that a replaced disk was rewritten."""
         context = self._context
+        if isinstance(event, DiskPathsChecked):
+            self.access.path_problem = event.problem
+            return
         if isinstance(event, DiskChecked):
             if change := self.access.record_disk_check(event.problem, context.name):
                 context.log(*change)

@@ -140,7 +140,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
     "Node": (
         *later_fields("node"),
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
-        *("down_ms", "stopped", "attributes", "transient_attributes"),
+        *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
     ),
     "Group": (
         *later_fields("group"),

@@ -30,6 +30,9 @@ from clussvc.resources.dependency import is_blocked_by
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
+_WARNING_CODES = ("disk-space", "disk-paths")
+"""The warnings whose key is also the code of their problem."""
+
 
 def is_serving(resources: Sequence[Resource]) -> bool:
     """Return whether some of these resources should be online, and all of those are."""
@@ -267,7 +270,7 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
         for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
             step = f"The warning ends when its cause is fixed. For details: {command('events', f'/object:{name}')}"
             summary = f"{name} has a warning on {owner}"
-            code = "disk-space" if text == resource.warnings.get("disk-space") else "resource-warning"
+            code = next((key for key in _WARNING_CODES if text == resource.warnings.get(key)), "resource-warning")
             yield problem(code=code, summary=summary, cause=text.rstrip("."), next_step=step)
         if (failure := resource.reload_failure) is not None:
             yield problem(

@@ -158,6 +158,13 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
                 cause="it accepts no groups",
                 next_step=f"When its maintenance is over: {command('node', name, '/resume')}",
             )
+        if node.up and node.quorum_paths and config.quorum.on_disk and not node.quorum_trouble:
+            yield problem(
+                code="quorum-paths",
+                summary=f"{name} has lost a path to the quorum disk",
+                cause=node.quorum_paths.partition("; ")[0],
+                next_step="Check its storage connections with: multipath -ll",
+            )
         if node.up and node.quorum_trouble:
             step = f"Restore its access, then check with: {command('validate')}"
             if CREDENTIAL_REJECTED in node.quorum_trouble:

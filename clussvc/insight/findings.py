@@ -120,6 +120,9 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
         for each in facts["shortcomings"]:
             text, _, remedy = each.partition("; ")
             yield Finding(WARNING, "system", f"{node}: {text}.", remedy)
+        for each in facts.get("lost_paths", ()):
+            text = f"{node}: {each.partition('; ')[0]}."
+            yield Finding(WARNING, "storage", text, "Check its storage connections with: multipath -ll")
         for device, reason in facts["mute_devices"].items():
             yield Finding(FAIL, "fencing", f"{node} cannot use {device}: {reason}", f"cluster fence {device} /priv")
     yield from reservation_findings(reachable)

@@ -10,7 +10,8 @@ from clussvc.health.model import Health
 from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
 
 _CHECKED_LIVE: Final = frozenset(
-    {"node-not-ready", "quorum-device-unusable", "interface-failed", "resource-warning", "disk-space", "reload-failed"}
+    {"node-not-ready", "quorum-device-unusable", "interface-failed", "resource-warning", "reload-failed"}
+    | {"disk-space", "disk-paths"}
 )
 """Problems that validation finds with checks of its own."""
 _NODE_IS_DOWN: Final = frozenset({"node-down", "node-stopped", "node-quarantined", "node-joining"})

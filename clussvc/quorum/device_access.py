@@ -25,6 +25,8 @@ class QuorumAccess:
         self._node = node
         self.disk_problem: str | None = None
         """Why this node cannot use the quorum disk; empty if it can; None if that has not been checked."""
+        self.path_problem = ""
+        """What is wrong with this node's paths to a multipath quorum disk."""
         self._next_report_ms = 0
         self._reported = ""
 
@@ -54,7 +56,10 @@ class QuorumAccess:
         me = config.nodes.get(self._node)
         problem = ((self.disk_problem if config.quorum.on_disk else witness_problem) or "")[:PROBLEM_LENGTH_MAX]
         stored = config.level >= 2
-        if me is None or problem == (me.quorum_trouble if stored else self._reported):
+        if me is None:
+            return None
+        paths = self.path_problem[:PROBLEM_LENGTH_MAX] if stored and config.quorum.on_disk else ""
+        if problem == (me.quorum_trouble if stored else self._reported) and paths == me.quorum_paths:
             return None
         if problem and now_ms < self._next_report_ms:
             return None
@@ -62,7 +67,7 @@ class QuorumAccess:
         if problem:
             self._next_report_ms = now_ms + REPORT_PAUSE_MS
         if stored:
-            return ReportQuorumAccess(node=me.id, trouble=problem)
+            return ReportQuorumAccess(node=me.id, trouble=problem, paths=paths)
         event = ReportNodeFault(
             node=me.id, because=f"{me.name} cannot use {config.quorum_device_description}: {problem}"
         )

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import queue
 import threading
+import time
 from collections.abc import Callable
 from typing import assert_never
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum
-from clussvc.ports import QuorumDevice
+from clussvc.ports import HasPaths, QuorumDevice
 from clussvc.quorum.disk.layout import (
     FIRST_SLOT_SECTOR,
     SLOT_SECTORS,
@@ -36,6 +37,7 @@ from clussvc.quorum.disk.messages import (
 )
 
 STOP_TIMEOUT_S = 10.0
+PATH_CHECK_S = 1.5
 _SAME_DISK = (
     "Make sure that every node finds the same disk under that name, or set 'quorum_device' in this node's "
     "configuration file"
@@ -54,9 +56,10 @@ class DeviceWorker:
         answer: Callable[[bytes | DiskFailed], None],
         *,
         repair: bool = False,
+        paths_changed: Callable[[str], None] = lambda problem: None,
     ) -> None:
         """With ``repair``, a damaged superblock is rewritten if the slots show that the disk belongs to this
-        cluster.
+        cluster. ``paths_changed`` receives the first and each new problem with the paths to the disk.
         """
         self._quorum = quorum
         self._cluster_id = cluster_id
@@ -65,6 +68,9 @@ class DeviceWorker:
         self._device: QuorumDevice | None = None
         self._key = 0
         """The reservation key that this node believes to be registered; 0 if none."""
+        self._paths_changed = paths_changed
+        self._path_problem: str | None = None
+        self._next_path_check_s = 0.0
         self._repair = repair
         self._repair_due = False
         self._requests: queue.SimpleQueue[DiskRequest | None] = queue.SimpleQueue()
@@ -95,7 +101,17 @@ class DeviceWorker:
             answer = self._perform(request)
             self._in_progress = False
             self._answer(answer)
+            self._check_paths()
         self._close()
+
+    def _check_paths(self) -> None:
+        if self._device is None or time.monotonic() < self._next_path_check_s:
+            return
+        self._next_path_check_s = time.monotonic() + PATH_CHECK_S
+        problem = self._device.path_problem() if isinstance(self._device, HasPaths) else ""
+        if problem != self._path_problem:
+            self._path_problem = problem
+            self._paths_changed(problem)
 
     def _perform(self, request: DiskRequest) -> bytes | DiskFailed:
         try:

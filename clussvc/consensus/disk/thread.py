@@ -37,6 +37,7 @@ from clussvc.quorum.disk.messages import (
     DiskFailed,
     DiskLeaseRenewed,
     DiskLost,
+    DiskPathsChecked,
     DiskRewritten,
     DiskStateMachine,
     OwnerKnown,
@@ -117,7 +118,9 @@ class DiskLogThread:
             reset_log=reset_log,
             standby_reads=standby_reads,
         )
-        self._worker = DeviceWorker(quorum, cluster_id, open_device, self._answered, repair=reset_log)
+        self._worker = DeviceWorker(
+            quorum, cluster_id, open_device, self._answered, repair=reset_log, paths_changed=self._paths_changed
+        )
         self._step_lock = threading.Lock()
         """Held while the log runs. A thread that blocks on this lock must take it before ``_wake``."""
         self._sleeps_until_ms = 0
@@ -247,6 +250,9 @@ class DiskLogThread:
             self._step_lock.release()
         return True
 
+    def _paths_changed(self, problem: str) -> None:
+        self._enqueue(lambda now_ms: self._notify(DiskPathsChecked(problem=problem)), most=2 * CALLS_MAX)
+
     def _answered(self, answer: bytes | DiskFailed) -> None:
         self._enqueue(
             lambda now_ms: self._log.answered(answer, now_ms=now_ms),
@@ -302,7 +308,9 @@ class DiskLogThread:
                     self._worker.submit(action.request)
                 case Send():
                     self._send_frame(action.node, wire.encode(action.message))
-                case DiskLeaseRenewed() | DiskLost() | YieldDisk() | DiskChecked() | DiskRewritten():
+                case (
+                    DiskLeaseRenewed() | DiskLost() | YieldDisk() | DiskChecked() | DiskPathsChecked() | DiskRewritten()
+                ):
                     self._notify(action)
                 case OwnerKnown():
                     self._report_leader(action.node)

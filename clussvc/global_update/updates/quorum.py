@@ -35,6 +35,8 @@ class ReportQuorumAccess:
 
     node: NodeId
     trouble: str
+    paths: str = ""
+    """What is wrong with its paths to a multipath quorum disk."""
 
 
 @tagged("SetWitness")

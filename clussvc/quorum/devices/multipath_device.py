@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final, TypeVar
 
 from clussvc.linux.storage import scsi
+from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.multipath.paths import ANSWER_LIMIT_S, Call, DiskPath, is_idle
 from clussvc.linux.storage.multipath.registration import is_registered
 from clussvc.model.errors import ClusterError
@@ -76,6 +77,10 @@ class MultipathDevice(ExclusiveDevice):
         except ClusterError:
             self.close()
             raise
+
+    def path_problem(self) -> str:
+        """See :class:`clussvc.ports.HasPaths`."""
+        return path_problems(self._path)
 
     def close(self) -> None:
         self._current = self._key_is_on = self._whole = None

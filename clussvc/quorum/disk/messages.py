@@ -245,11 +245,18 @@ class DiskChecked:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class DiskPathsChecked:
+    """What is wrong with this node's paths to a multipath quorum disk; empty if nothing is."""
+
+    problem: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class DiskRewritten:
     """The disk was replaced by a copy or rolled back, and this node, its owner, has written the current state to it."""
 
 
-DiskEvent = DiskLeaseRenewed | DiskLost | YieldDisk | DiskChecked | DiskRewritten
+DiskEvent = DiskLeaseRenewed | DiskLost | YieldDisk | DiskChecked | DiskPathsChecked | DiskRewritten
 """The actions that are passed on to the node's core."""
 
 DiskAction = Perform | Send | OwnerKnown | DeviceProblem | DiskEvent

@@ -53,11 +53,13 @@ from clussvc.groups.providers import readiness_values
 from clussvc.health.observed import was_stopped
 from clussvc.insight.network_paths import paths_from
 from clussvc.linux import archives
+from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.reserved_disks import reports_reservations
 from clussvc.linux.syscalls import boottime_s
 from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.records import GAP
 from clussvc.model.resources.figures import FIGURES_TOPIC
 from clussvc.model.resources.mirrors import MIRROR_TOPIC
@@ -195,9 +197,12 @@ class NodeQueries:
         return json.dumps({**reply, "came_ms": received_ms, "left_ms": _wall_ms()}).encode()
 
     def _machine(self, question: Payload) -> Payload:
+        disks = self._disks() if question.get("devices") else ()
+        multipath = self._access.config().level >= MULTIPATH_LEVEL
         return {
             **inventory(self._node_config.run),
-            "disks": {each: reports_reservations(each) for each in self._disks() if question.get("devices")},
+            "disks": {each: reports_reservations(each, multipath=multipath) for each in disks},
+            "lost_paths": self._lost_paths(),
             "self_fence": bool(self._node_config.self_fence),
             "shortcomings": self._access.shortcomings(),
             "worst_stall_ms": self._access.view().worst_stall_ms,
@@ -214,6 +219,16 @@ class NodeQueries:
         config = self._access.config()
         of_groups = {str(each.private["Disk"]) for each in config.resources.values() if "Disk" in each.private}
         return of_groups | {config.quorum.disk}
+
+    def _lost_paths(self) -> list[str]:
+        """Return the path problems of the disks that are not online here. The others report theirs as warnings."""
+        config, me = self._access.config(), self._access.node_id()
+        idle = (
+            str(each.private["Disk"])
+            for each in config.resources.values()
+            if "Disk" in each.private and not (config.groups[each.group].owned == me and _is_running(each))
+        )
+        return sorted(set(filter(None, map(path_problems, idle))))
 
     def _listen(self, question: Payload) -> Payload:
         return {"ports": start_echo(question["word"], self._node_config.addresses)}

@@ -15,7 +15,7 @@ def report_quorum_access(config: Config, update: ReportQuorumAccess) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    changed = with_node(config, replace(node, quorum_trouble=update.trouble))
+    changed = with_node(config, replace(node, quorum_trouble=update.trouble, quorum_paths=update.paths))
     device = config.quorum_device_description
     if not device or bool(update.trouble) == bool(node.quorum_trouble):
         return Accepted(config=changed)

@@ -137,7 +137,7 @@ class PathGate:
             os.close(file)
 
 
-def count_paths(disk: MultipathMap) -> tuple[list[str], list[str]]:
+def _count_paths(disk: MultipathMap) -> tuple[list[str], list[str]]:
     """Return the working paths of a map, and those that have failed or wait for their registration."""
     try:
         members = disk.paths()
@@ -149,7 +149,7 @@ def count_paths(disk: MultipathMap) -> tuple[list[str], list[str]]:
 
 def path_problem(disk: MultipathMap) -> str:
     """Return the problem and its remedy if the map has lost a path or has no redundancy; else an empty string."""
-    working, failed = count_paths(disk)
+    working, failed = _count_paths(disk)
     remedy = "check the storage connections with 'multipath -ll'"
     if failed:
         total = len(working) + len(failed)
@@ -160,3 +160,8 @@ def path_problem(disk: MultipathMap) -> str:
         # The kernel deletes a path that has been down for long.
         return f"the multipath device {disk.name} has {'only one' if working else 'no'} path; {remedy}"
     return ""
+
+
+def path_problems(device: str) -> str:
+    """Like :func:`path_problem`, for all maps below a device."""
+    return ". ".join(filter(None, map(path_problem, maps.maps_under(device))))
