@@ -110,7 +110,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
                 87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
             )
         template = templates.find(chosen.argument or "")
-        resources = template.resources_for(name, values)
+        resources = template.resources_for(name, values, level=session.call("Cluster", "version").get("level", 0))
         if any(each.shared for each in template.groups):
             template.check_shared_groups(name, values, [each["name"] for each in session.call("Group", "status")])
         _require_level_for_subnets(session, resources)

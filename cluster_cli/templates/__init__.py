@@ -21,8 +21,10 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.mirrors import PHYSICAL_DISK
+from clussvc.model.resources.resource_type import ADDRESS_TYPE, RESET_CONNECTIONS
 from cluster_cli.grammar.syntax import split_list
 from cluster_cli.session import CommandFailed
 
@@ -108,9 +110,11 @@ class Template:
     groups: tuple[TemplateGroup, ...] = ()
     replaced_by: str = ""
     """The template to use instead. This one is kept for existing scripts."""
+    reset_connections: bool = False
+    """Its addresses get ResetConnections=1 where the cluster's functional level allows that."""
 
-    def resources_for(self, group: str, given: Mapping[str, str]) -> list[tuple[Any, ...]]:
-        """Return the changes that fill the new group and create any additional groups.
+    def resources_for(self, group: str, given: Mapping[str, str], *, level: int = LEVEL_MAX) -> list[tuple[Any, ...]]:
+        """Return the changes that fill the new group and create any additional groups, at this functional level.
 
         Raises CommandFailed with a list of all problems in the values.
         """
@@ -126,7 +130,9 @@ class Template:
         parts = [one for part in self.resources for one in self._expanded(part, known)]
         created: list[tuple[Any, ...]] = []
         for one in parts:
-            private = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.private.items()]
+            resets = self.reset_connections and level >= 2 and one.part.type in (ADDRESS_TYPE, "IPv6 Address")
+            texts = {**one.part.private, RESET_CONNECTIONS: 1} if resets else one.part.private
+            private = [_assigned(each, _substituted(str(text), one.known)) for each, text in texts.items()]
             common = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.common.items()]
             group_name = _substituted(one.part.group, known)
             created.append(("Resource", "create", one.name, one.part.type, group_name, False, common, private))
@@ -258,6 +264,7 @@ def _read(path: Path) -> Template:
             resources=tuple(_from_table(TemplateResource, given) for given in content["resources"]),
             groups=tuple(_from_table(TemplateGroup, given) for given in content.get("groups", ())),
             replaced_by=str(content.get("replaced_by", "")),
+            reset_connections=content.get("reset_connections") is True,
         )
         _check(template)
     except KeyError as error:

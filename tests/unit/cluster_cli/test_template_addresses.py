@@ -16,10 +16,19 @@ def changes_of(template, **values):
     return created, {each[2]: each[3] for each in changes if each[1] == "set_alternatives"}
 
 
+@pytest.mark.parametrize(
+    ("template", "level", "count"), [("file-server", 2, 1), ("file-server", 1, 0), ("virtual-server", 2, 0)]
+)
+def test_connections_are_reset_where_the_template_wants_it_and_the_level_allows_it(template, level, count):
+    changes = templates.find(template).resources_for("G", {"address": "fd00::5/64", "disk": "/dev/sdb"}, level=level)
+
+    assert count == str(changes).count("ResetConnections")
+
+
 def test_several_addresses_are_alternatives():
     created, alternatives = changes_of("postgresql-ha", address="10.0.1.5/24, 10.0.2.5/25,fd00::5/64", name="DB")
 
-    assert created["G IP 2"] == {"Address": "10.0.2.5", "SubnetMask": "25"}
+    assert created["G IP 2"] == {"Address": "10.0.2.5", "SubnetMask": "25", "ResetConnections": "1"}
     assert created["G Replica"]["LeaderAddress"] == ""
     assert created["G Replica"]["Readable"] == "0"
     assert alternatives == dict.fromkeys(("G Name", "G Primary"), "[G IP 1] or [G IP 2] or [G IPv6 3]")
