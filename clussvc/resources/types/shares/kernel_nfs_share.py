@@ -13,6 +13,7 @@ survive a failover:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
@@ -23,17 +24,20 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
-from clussvc.resources.types.base import STILL_RUNNING, ResourceType
+from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.shares.nfs_common import (
-    PORT,
+from clussvc.resources.types.shares.nfs.access import Kind, Level, Rule, Squash, by_precedence, from_exports
+from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
+from clussvc.resources.types.shares.nfs.common import (
+    MANAGE_GROUPS,
     ROOT_ACCESS,
     STATE_DIRECTORY,
+    access_of,
     nfs_responds,
-    rights_of,
     server_name,
 )
+from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
 
 PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
 CONTROL: Final = Path("/proc/fs/nfsd")
@@ -78,21 +82,39 @@ class KernelNFSShare(ResourceType):
             PropertyInfo(
                 name="Threads", kind="D", default=8, minimum=1, maximum=1024, doc="The number of server threads."
             ),
+            PropertyInfo(
+                name="Clients",
+                kind="S",
+                doc="CLIENT(OPTIONS) ... as in /etc/exports, without Kerberos. It replaces Access and AllowRootAccess.",
+            ),
+            MANAGE_GROUPS,
         ),
-        version=2,
+        version=3,
     )
     suspension_limits: ClassVar[str] = "Its server runs in kernel threads, which cannot be frozen."
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._names = ClientNames()
+        self._exported: dict[str, str] = {}
+        """The options in the kernel's table, by client."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the kernel supports the access rights."""
+        name = "Clients" if values.get("Clients") else "Access"
         try:
-            denied = [who for who, right in rights_of(values) if right == "None"]
+            rules = _rules(values)
         except ValueError as error:
-            return (f"Access: {error}",)
-        return [
-            f"Access: the kernel's server cannot deny {who}; list only the clients that are allowed" for who in denied
+            return (f"{name}: {error}",)
+        problems = [
+            f"{name}: the kernel's server cannot deny {each.client}; list only the clients that are allowed"
+            for each in rules
+            if each.rights.level is Level.DENIED
         ]
+        if any(flavor.startswith("krb5") for each in rules for flavor in each.rights.flavors):
+            problems.append(f"{name}: this type does not support Kerberos; use an NFS Share")
+        return problems
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -103,9 +125,10 @@ class KernelNFSShare(ResourceType):
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Check that the directories of a running resource exist."""
+        """Check that the directories of a running resource exist, and the names of the clients."""
+        names = check_names(trial, [_rules(values)]) if {"Access", "Clients"} & set(trial.changed) else []
         state = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
-        return [*missing_directory(trial, "Path", str(values.get("Path") or "")), *state]
+        return [*missing_directory(trial, "Path", str(values.get("Path") or "")), *state, *names]
 
     def online(self) -> None:
         """Export the directory, start the helper daemons and then the server, and wait until it replies."""
@@ -113,15 +136,17 @@ class KernelNFSShare(ResourceType):
         for kind, point in (("nfsd", CONTROL), ("rpc_pipefs", PIPES)):
             if mount_at(str(point)) is None:
                 self._run("mount", "-t", kind, "-o", "X-mount.mkdir", kind, str(point))
-        if problems := self.ready(values) or missing(ports=(PORT,), address=where[0]):
+        if problems := self.ready(values) or missing(ports=(NFS_PORT,), address=where[0]):
             raise ClusterError("not-ready", problems[0])
         directory = self._directory()
         state = on_disk(self.resource, str(values["StateFolder"]))
         state.mkdir(mode=0o700, exist_ok=True)
         self.resource.remember({})
-        self._export(directory, values)
+        self._names = ClientNames(state)
+        self._export(directory, values, anew=True)
         tracker = self.resource.start_process(["nfsdcld", "-F", "-p", str(PIPES), "-s", str(state)])
-        self.resource.start_process(["rpc.mountd", "--foreground", "--no-nfs-version", "3", "--no-udp", "--no-tcp"])
+        mountd = ["rpc.mountd", "--foreground", "--no-nfs-version", "3", "--no-udp", "--no-tcp"]
+        self.resource.start_process([*mountd, "--manage-gids"] if values.get("ManageGroups") else mountd)
         self.resource.wait_until(lambda: _nfsdcld_is_ready(tracker.pid), every_ms=10)
         grace = str(values["GracePeriod"])
         self._run(
@@ -147,9 +172,10 @@ class KernelNFSShare(ResourceType):
         """Check that the server replies to a request. An export that 'exportfs -r' has removed is added again."""
         if not self.looks_alive():
             return False
-        if "fsid=0" not in self.resource.run(["exportfs", "-v"]).output:
+        is_removed = bool(self._exported) and "fsid=0" not in self.resource.run(["exportfs", "-v"]).output
+        if is_removed:
             self.resource.log_warning("another program has removed the export; it is added again")
-            self._export(self._directory(), self._values())
+        self._export(self._directory(), self._values(), anew=is_removed)
         return nfs_responds(addresses(self.resource)[0])
 
     @classmethod
@@ -160,14 +186,23 @@ class KernelNFSShare(ResourceType):
         if _nfsd_is_running():
             raise ClusterError(STILL_RUNNING, "the kernel's NFS server did not stop")
 
-    def _export(self, directory: Path, values: Mapping[str, PropertyValue]) -> None:
-        self._run("exportfs", "-au")  # The export table survives a crash.
-        squash = "no_root_squash" if values["AllowRootAccess"] else "root_squash"
-        for who, right in list(rights_of(values)) or [("*", "RW")]:
-            network, slash, prefix = who.partition("/")
-            client = f"[{network}]{slash}{prefix}" if ":" in who else who
-            options = f"{right.lower()},sync,no_subtree_check,{squash},fsid=0"
-            self._run("exportfs", "-i", "-o", options, f"{client}:{directory}")
+    def _export(self, directory: Path, values: Mapping[str, PropertyValue], *, anew: bool) -> None:
+        """Bring the kernel's table in line with the access list and the present addresses of its hosts."""
+        if anew:
+            self._run("exportfs", "-au")  # The export table survives a crash.
+            self._exported = {}
+        rules = _rules(values)
+        self._names.refresh([rules])
+        self._names.report(self.resource, [rules])
+        wanted: dict[str, str] = {}
+        for rule in self._names.resolved(rules, can_deny=False):
+            wanted.setdefault(_client(rule), _options(rule))
+        for client, options in wanted.items():
+            if self._exported.get(client) != options:
+                self._run("exportfs", "-i", "-o", options, f"{client}:{directory}")
+        for client in self._exported.keys() - wanted.keys():
+            self._run("exportfs", "-u", f"{client}:{directory}")
+        self._exported = wanted
 
     def _directory(self) -> Path:
         directory = on_disk(self.resource, str(self.resource.properties["Path"]))
@@ -182,6 +217,39 @@ class KernelNFSShare(ResourceType):
         done = self.resource.run(argv, host_name=host_name)
         if done.status:
             raise ClusterError("start-failed", f"{argv[0]} failed: {done.output}")
+
+
+def _rules(values: Mapping[str, PropertyValue]) -> tuple[Rule, ...]:
+    """Return the access list in the order in which the kernel's server applies it. Raises ValueError."""
+    if clients := str(values.get("Clients") or ""):
+        return from_exports(clients, ("sys",))
+    rules = {}
+    for each in access_of(values):
+        # The addresses and networks of Access apply in the order of the list, and need a reserved port.
+        kind = Kind.NETWORK if each.kind is Kind.ADDRESS else each.kind
+        rules[each.client] = replace(each, kind=kind, rights=replace(each.rights, reserved_port=True))
+    return by_precedence(rules.values())
+
+
+def _client(rule: Rule) -> str:
+    network, slash, prefix = rule.client.partition("/")
+    if rule.kind is Kind.ADDRESS:  # Without a prefix length it takes precedence over networks.
+        slash = prefix = ""
+    return f"[{network}]{slash}{prefix}" if ":" in network else f"{network}{slash}{prefix}"
+
+
+def _options(rule: Rule) -> str:
+    rights = rule.rights
+    options = [
+        f"sec={':'.join(rights.flavors)}",
+        "rw" if rights.level is Level.WRITE else "ro",
+        "no_root_squash" if rights.squash is Squash.NONE else "root_squash",
+        "all_squash" if rights.squash is Squash.ALL else "no_all_squash",
+        "secure" if rights.reserved_port else "insecure",
+    ]
+    if rights.anonymous_uid is not None:
+        options += [f"anonuid={rights.anonymous_uid}", f"anongid={rights.anonymous_gid}"]
+    return ",".join([*options, "sync", "no_subtree_check", "fsid=0"])
 
 
 def _nfsd_is_running() -> bool:

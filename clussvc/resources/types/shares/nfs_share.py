@@ -1,7 +1,8 @@
 """NFS Share resource type: NFS exports served by NFS-Ganesha at the address of the group.
 
 Each resource has its own server, so several groups can export directories on one node; the kernel's server would be
-shared by all of them. The server speaks NFSv4, which needs only one port and includes locking.
+shared by all of them. NFSv4 needs only one port and includes locking. For version 3, the resource also runs its own
+port mapper and status monitor.
 
 After a failover, clients can reclaim their locks during the *grace period*, before new locks are granted. The clients
 that hold state are recorded in the state directory on the group's disk. The grace period ends early when all of them
@@ -16,12 +17,9 @@ from __future__ import annotations
 import contextlib
 import os
 import platform
-import re
 import signal
 import socket
-import sys
-from collections.abc import Iterator, Mapping, Sequence, Set
-from ipaddress import ip_address, ip_network
+from collections.abc import Mapping, Sequence, Set
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -31,28 +29,31 @@ from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.config_check import Remark
 from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import addresses, on_disk, private_run_directory
 from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS
 from clussvc.resources.sdk.server_checks import missing_directory
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
+from clussvc.resources.type_info import ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.shares.nfs_common import (
-    PORT,
-    ROOT_ACCESS,
-    STATE_DIRECTORY,
-    nfs_responds,
-    rights_of,
-    server_name,
+from clussvc.resources.types.shares.nfs import kerberos, version3
+from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
+from clussvc.resources.types.shares.nfs.common import nfs_responds, server_name
+from clussvc.resources.types.shares.nfs.export_ids import Export, ExportIds
+from clussvc.resources.types.shares.nfs.ganesha_check import (
+    PROGRAM,
+    WITHOUT_BUS,
+    WITHOUT_IPV6,
+    check_settings,
+    last_error,
 )
-from clussvc.resources.types.shares.nfs_exports import Export, ExportIds
-from clussvc.resources.types.shares.nfs_lookup import exported, source_address
+from clussvc.resources.types.shares.nfs.ganesha_conf import IDMAP_FILE, Instance, render
+from clussvc.resources.types.shares.nfs.lookup import exported
+from clussvc.resources.types.shares.nfs.properties import PROPERTIES, ServerProperties, parse
+from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
 
-PROGRAM: Final = "ganesha.nfsd"
-WITHOUT_BUS: Final = {"DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/dev/null"}
-"""Disables D-Bus, because all servers of the node would share one name on the system bus."""
 STOP_GRACE_MS: Final = 5_000
 POLL_INTERVAL_MS: Final = 20
 LOG_BYTES: Final = 16_384
@@ -71,42 +72,13 @@ REMEDY: Final = (
 
 
 class NFSShare(ResourceType):
-    """NFSv4 exports served by NFS-Ganesha."""
+    """NFS exports served by NFS-Ganesha."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="NFS Share",
-        description="Directories that NFS clients mount from the address of the group (NFSv4, NFS-Ganesha).",
-        private=(
-            PropertyInfo(name="ShareName", kind="S", required=True, doc="Clients mount ADDRESS:/ShareName."),
-            PropertyInfo(
-                name="Path",
-                kind="S",
-                required=True,
-                doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
-            ),
-            PropertyInfo(
-                name="FurtherShares", kind="M", default=(), doc="Further exports of the same server, each NAME=PATH."
-            ),
-            PropertyInfo(
-                name="Access",
-                kind="M",
-                default=(),
-                doc="A list of CLIENT,grant,RIGHT or CLIENT,deny,F; the first match applies. CLIENT is an "
-                "address, a network such as 192.0.2.0/24, or Everyone; RIGHT is C to read and write, R to "
-                "read. If empty, every client can read and write.",
-            ),
-            ROOT_ACCESS,
-            PropertyInfo(
-                name="GracePeriod",
-                kind="D",
-                default=10,
-                maximum=180,
-                doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait; 0: "
-                "locks are lost.",
-            ),
-            STATE_DIRECTORY,
-        ),
-        version=2,
+        description="Directories that NFS clients mount from the address of the group (NFS-Ganesha).",
+        private=PROPERTIES,
+        version=3,
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = (
@@ -121,48 +93,73 @@ class NFSShare(ResourceType):
         self._unsaved: ExportIds | None = None
         """The table of ids, while a full disk keeps it from being saved."""
         self._suspended_ms = 0
+        self._names = ClientNames()
+        self._realms: tuple[str, ...] = ()
+        """The Kerberos realms whose users the running server maps."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that every value can be written into the configuration without changing its meaning."""
-        return tuple(_problems(values))
+        try:
+            parse(values)
+        except ValueError as error:
+            return error.args
+        return ()
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that Ganesha is installed, and that nothing listens on the NFS port at the wildcard address."""
-        return tuple(
-            f"{reason}: {REMEDY}" for reason in missing(programs=(PROGRAM,), ports=(PORT,), address="127.0.0.1")
-        )
+        """Check that Ganesha is installed, and that nothing listens on its ports at the wildcard address."""
+        found = missing(programs=(PROGRAM,), ports=(NFS_PORT,), address="127.0.0.1")
+        problems = [f"{reason}: {REMEDY}" for reason in found]
+        with contextlib.suppress(ValueError):  # ``check`` reports invalid properties.
+            if (properties := parse(values)).version3:
+                problems += version3.obstacles(properties, WILDCARD_TEST_ADDRESS)
+        return problems
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Check that the directories of a running resource exist. Ganesha has no checker; ``reload`` verifies
-        the rest.
-        """
+        """Check the directories and keytab of a running resource, the names of clients, and the settings."""
+        properties = parse(values)
         problems = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
-        for index, (_, path) in enumerate(_shares(values)):
+        for index, path in enumerate(properties.paths.values()):
             name = "FurtherShares" if index else "Path"
             if not trial.changed or name in trial.changed:
                 problems += missing_directory(trial, name, path)
+        if {"Access", "ShareAccess"} & set(trial.changed):
+            problems += check_names(trial, list(properties.rules.values()))
+        if trial.online and properties.keytab and (keytab := trial.path_on_disk(properties.keytab)):
+            try:
+                kerberos.service_realms(keytab)
+            except ValueError as error:
+                trial.remark(Remark.WARNING, f"Kerberos clients will be refused: {error}")
+        if not problems and (properties.settings or properties.share_settings):
+            problems += check_settings(trial, properties)
         return problems
 
     def online(self) -> None:
         """Start the server and wait until it replies. The grace period begins then."""
-        where = addresses(self.resource)[0]
-        taken = missing(programs=(PROGRAM,), ports=(PORT,), address=where)
+        where, properties = addresses(self.resource)[0], self._properties()
+        taken = missing(programs=(PROGRAM,), ports=(NFS_PORT,), address=where)
         if taken:
             raise ClusterError("not-ready", f"{'; '.join(taken)} ({where}): {REMEDY}")
+        if properties.version3 and (obstacles := version3.obstacles(properties, where)):
+            raise ClusterError("not-ready", "; ".join(obstacles))
         self._exports = self._assign(self._available_shares())
+        self._names = ClientNames(self._state())
+        self._look_up_names()
         settings = self._write(self._render(self._exports))
         argv = [PROGRAM, "-F", "-L", "STDERR", "-f", str(settings), "-p", str(settings.with_name("pid"))]
         if ":" not in where and not _maps_to_ipv6(where):
-            argv = [sys.executable, "-I", "-S", without_ipv6.__file__, *argv]
-        server = self._server = self.resource.start_process(argv, environment=WITHOUT_BUS, essential=False)
+            argv = [*WITHOUT_IPV6, *argv]
+        environment = WITHOUT_BUS | self._prepare_kerberos()
+        if properties.version3:
+            environment |= version3.start(self.resource, properties, where, self._state())
+        server = self._server = self.resource.start_process(argv, environment=environment, essential=False)
         self.resource.wait_until(lambda: server.ended is not None or nfs_responds(where), every_ms=POLL_INTERVAL_MS)
         if server.ended is not None:
             raise ClusterError("start-failed", f"{PROGRAM} {server.describe_end()}: {self._last_error()}")
         self.resource.need_process(server)
-        if missing(ports=(PORT,), address=WILDCARD_TEST_ADDRESS):
+        if missing(ports=(NFS_PORT,), address=WILDCARD_TEST_ADDRESS):
             problem = f"{PROGRAM} listens at every address of the node instead of {where}"
             if platform.machine() in without_ipv6.SOCKET_CALLS:
                 raise ClusterError("start-failed", f"{problem}: bring it online again")
@@ -176,7 +173,11 @@ class NFSShare(ResourceType):
         """Apply changed directories and access rights online."""
         if self._server is None or needing_restart(NFSShare.info.name, changed):
             return False
-        self._apply(self._assign(self._available_shares()))
+        exports = self._assign(self._available_shares())
+        if any(not each.name for each in set(exports) ^ set(self._exports)):
+            return False  # Ganesha cannot replace the root of its namespace.
+        self._look_up_names()
+        self._apply(exports)
         return True
 
     def suspend(self) -> None:
@@ -209,22 +210,67 @@ class NFSShare(ResourceType):
             with contextlib.suppress(ClusterError):
                 self._unsaved.save()
                 self._unsaved = None
+        if self._properties().version3_locks:
+            version3.report_late_clients(self.resource)
         return True
 
     def is_alive(self) -> bool:
-        """Check that a client can look up every share."""
+        """Check that a client can look up every share. Names and keys that are missing are only warnings."""
         if not self.looks_alive():
             return False
-        names = {each.name for each in self._exports}
-        if lost := names - exported(addresses(self.resource)[0], names):
-            raise ClusterError("not-exported", f"Ganesha does not export /{min(lost)}: {self._last_error()}")
+        self._look_up_names()
+        if self._render(self._exports) != self._configuration:
+            self._apply(self._exports)
+        self._check_keytab()
+        if lost := set(self._exports) - self._exported(set(self._exports)):
+            name = min(each.name for each in lost)
+            raise ClusterError("not-exported", f"Ganesha does not export /{name}: {self._last_error()}")
         return True
+
+    def _exported(self, exports: Set[Export]) -> set[Export]:
+        return exported(addresses(self.resource)[0], exports, with_mount=not self._properties().version4)
+
+    def _look_up_names(self) -> None:
+        lists = list(self._properties().rules.values())
+        self._names.refresh(lists)
+        self._names.report(self.resource, lists)
+
+    def _keytab(self) -> Path | None:
+        path = self._properties().keytab
+        return on_disk(self.resource, path) if path else None
+
+    def _prepare_kerberos(self) -> dict[str, str]:
+        """Write the configuration of the id mapping, and return the server's environment variables for Kerberos."""
+        keytab, directory = self._keytab(), private_run_directory(self.resource)
+        self._realms = ()
+        with contextlib.suppress(ValueError):  # The health check reports it.
+            self._realms = kerberos.service_realms(keytab) if keytab else ()
+        mapping = kerberos.idmap_configuration(self._properties().idmap_domain, self._realms)
+        write_atomically(directory / IDMAP_FILE, mapping.encode(), mode=0o600)
+        return kerberos.environment(keytab, directory) if keytab else {}
+
+    def _check_keytab(self) -> None:
+        keytab = self._keytab()
+        try:
+            added = set(kerberos.service_realms(keytab) if keytab else ()) - set(self._realms)
+        except ValueError as error:
+            self.resource.raise_warning("keytab", f"Kerberos clients are refused: {error}")
+            return
+        if added:
+            self.resource.raise_warning(
+                "keytab", f"users of the realm {min(added)} are anonymous, because its key is new: restart the resource"
+            )
+        else:
+            self.resource.clear_warning("keytab")
+
+    def _properties(self) -> ServerProperties:
+        return parse(self._values())
 
     def _values(self) -> dict[str, PropertyValue]:
         return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
 
     def _shares(self) -> dict[str, Path]:
-        return {name: on_disk(self.resource, path) for name, path in _shares(self._values())}
+        return {name: on_disk(self.resource, path) for name, path in self._properties().paths.items()}
 
     def _state(self) -> Path:
         return on_disk(self.resource, str(self._values()["StateFolder"]))
@@ -267,27 +313,35 @@ class NFSShare(ResourceType):
         try:
             # Ganesha adds exports before it removes any, and would refuse a name that is still in use.
             if len(kept) < len(previous):
-                self._signal(self._render(kept), kept, gone={each.name for each in previous if each not in kept})
+                self._signal(self._render(kept), kept, gone=set(previous) - set(kept))
             self._signal(self._render(exports), exports)
         except ClusterError as error:
             reason = self._last_error()
-            self._signal(self._render(kept), kept, gone={each.name for each in exports if each not in kept})
+            self._signal(self._render(kept), kept, gone=set(exports) - set(kept))
             self._signal(before, previous)
             raise ClusterError("not-exported", f"Ganesha did not accept the new exports: {reason}") from error
         self._exports = tuple(exports)
 
-    def _signal(self, configuration: str, exports: Sequence[Export], gone: Set[str] = frozenset()) -> None:
+    def _signal(self, configuration: str, exports: Sequence[Export], gone: Set[Export] = frozenset()) -> None:
         assert self._server is not None
         self._write(configuration)
         os.kill(self._server.pid, signal.SIGHUP)
-        where, wanted = addresses(self.resource)[0], {each.name for each in exports}
+        wanted = set(exports)
         self.resource.wait_until(
-            lambda: exported(where, wanted | gone) == wanted, limit_ms=RELOAD_TIMEOUT_MS, every_ms=POLL_INTERVAL_MS
+            lambda: self._exported(wanted | gone) == wanted, limit_ms=RELOAD_TIMEOUT_MS, every_ms=POLL_INTERVAL_MS
         )
 
     def _render(self, exports: Sequence[Export]) -> str:
-        where = addresses(self.resource)[0]
-        return "\n".join(_settings(where, server_name(self.resource), self._state(), exports, self._values()))
+        properties = self._properties()
+        instance = Instance(
+            address=addresses(self.resource)[0],
+            identity=server_name(self.resource),
+            state=self._state(),
+            run_directory=private_run_directory(self.resource),
+            keytab=self._keytab(),
+        )
+        rules = {name: tuple(self._names.resolved(each)) for name, each in properties.rules.items()}
+        return render(instance, properties, exports, rules)
 
     def _write(self, configuration: str) -> Path:
         path = private_run_directory(self.resource) / "ganesha.conf"
@@ -297,14 +351,6 @@ class NFSShare(ResourceType):
 
     def _last_error(self) -> str:
         return last_error(self.resource.last_output(LOG_BYTES))
-
-
-def last_error(log: str) -> str:
-    """Return the lines of Ganesha's log that explain a failure, without the backtrace or harmless D-Bus messages."""
-    fatal = re.findall(r":FATAL :(.*)", log)[-1:]
-    causes = re.findall(r":(?:FSAL|EXPORT|CONFIG) :CRIT :(.*)", log)
-    causes = [each for each in causes if not re.search(r"errors in block|Errors processing|is NULL", each)]
-    return "; ".join([*causes[-3:], *fatal]) or "its log gives no reason"
 
 
 def _maps_to_ipv6(address: str) -> bool:
@@ -317,67 +363,3 @@ def _maps_to_ipv6(address: str) -> bool:
         return bool(socket.getaddrinfo(address, None, socket.AF_INET6, flags=flags))
     except OSError:
         return False
-
-
-def _clients(where: str, access: Sequence[tuple[str, str]]) -> Iterator[str]:
-    """Yield the CLIENT blocks of an export. Ganesha drops a whole export if it cannot parse one of them."""
-    yield f"CLIENT {{ Clients = {source_address(where)}; Access_Type = MDONLY_RO; PrivilegedPort = true; }}"
-    for who, kind in access:
-        names = [who] if who == "*" else _networks(where, who)
-        if names:
-            yield f"CLIENT {{ Clients = {', '.join(names)}; Access_Type = {kind}; }}"
-
-
-def _networks(where: str, who: str) -> list[str]:
-    network = ip_network(who)
-    if network.version != ip_address(where).version:
-        return []
-    if network.num_addresses == 1:
-        return [str(network.network_address)]
-    return [str(network) if network.prefixlen else "*"]
-
-
-def _settings(
-    where: str, server: str, state: Path, exports: Sequence[Export], values: Mapping[str, PropertyValue]
-) -> Iterator[str]:
-    grace = int(str(values["GracePeriod"]))
-    yield f"NFS_CORE_PARAM {{ Protocols = 4; Bind_addr = {where}; Enable_NLM = false; Enable_RQUOTA = false;"
-    # Without this setting, version 6 exits if it lacks CAP_SYS_RESOURCE. Older versions only warn that it is unknown.
-    yield "    Allow_Set_Io_Flusher_Fail = true; }"
-    # A client that does not renew its NFS lease loses its locks, so the lease must not exceed the grace period.
-    yield f"NFSV4 {{ Lease_Lifetime = {grace or 10}; Grace_Period = {grace or 10};"
-    yield f'    Server_Scope = "{server}"; Server_Owner = "{server}";'
-    yield f'    Graceless = {str(not grace).lower()}; RecoveryRoot = "{state}"; Only_Numeric_Owners = true; }}'
-    squash = "No_Root_Squash" if values["AllowRootAccess"] else "Root_Squash"
-    access = list(rights_of(values))
-    for each in exports:
-        yield f'EXPORT {{ Export_Id = {each.id}; Path = "{each.path}"; Pseudo = "/{each.name}"; SecType = sys;'
-        yield f"    Squash = {squash}; Access_Type = {'None' if access else 'RW'}; FSAL {{ Name = VFS; }}"
-        yield from (f"    {block}" for block in _clients(where, access))
-        yield "}"
-
-
-def _shares(values: Mapping[str, PropertyValue]) -> Iterator[tuple[str, str]]:
-    yield str(values.get("ShareName") or ""), str(values.get("Path") or "")
-    further = values.get("FurtherShares")
-    for each in further if isinstance(further, tuple) else ():
-        name, _, path = str(each).partition("=")
-        yield name.strip(), path.strip()
-
-
-def _problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
-    names = set()
-    for name, path in _shares(values):
-        if not re.fullmatch(r"[\w.-]{1,80}", name) or not name.strip("."):
-            yield f"{name!r} cannot be the name of an NFS share: use letters, digits, dots, hyphens and underscores"
-        if not path or not path.isprintable() or re.search(r'["\\]', path):
-            yield f'the path {path!r} of {name!r} must name a directory, without ", \\ and line breaks'
-        if name in names:
-            yield f"there are two shares {name!r}"
-        names.add(name)
-    if not str(values.get("StateFolder") or "").isprintable() or re.search(r'["\\]', str(values.get("StateFolder"))):
-        yield f'StateFolder is {values["StateFolder"]!r}: it must be a path without ", \\ and line breaks'
-    try:
-        list(rights_of(values))
-    except ValueError as error:
-        yield f"Access: {error}"

@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.monitor_messages import OpenResource, ResourceLogged
-from clussvc.resources.types.shares.nfs_exports import ExportIds
-from clussvc.resources.types.shares.nfs_share import last_error
+from clussvc.resources.types.shares.nfs.export_ids import ExportIds
+from clussvc.resources.types.shares.nfs.ganesha_check import last_error
 from tests.adapters.resources.types.conftest import FIRST, SECOND, needs
 from tests.waiting import wait_until
 

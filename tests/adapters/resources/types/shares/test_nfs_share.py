@@ -163,7 +163,7 @@ def test_a_missing_directory_fails_with_the_cause(site: Site) -> None:
 
 
 WRONG = {
-    "a name with a slash": ({"ShareName": "a/b"}, "'a/b'"),
+    "a name that leaves the root": ({"ShareName": "a/../b"}, "'a/../b'"),
     "a path that ends its quotes": ({"Path": '/srv"; Squash = None; #'}, "the path"),
     "two of one name": ({"FurtherShares": ("data=/a",)}, "two shares 'data'"),
     "a further one without a path": ({"FurtherShares": ("other",)}, "the path '' of 'other'"),

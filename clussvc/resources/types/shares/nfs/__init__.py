@@ -1,0 +1,1 @@
+"""The parts of the resource types NFS Share and Kernel NFS Share."""

@@ -1,0 +1,60 @@
+"""Properties, server identity and health check, shared by NFS Share and Kernel NFS Share."""
+
+from __future__ import annotations
+
+import socket
+import uuid
+from collections.abc import Mapping
+from typing import Final
+
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.base import Resource
+from clussvc.resources.types.shares.nfs import rpc
+from clussvc.resources.types.shares.nfs.access import Level, Rights, Rule, Squash, from_triples
+
+REPLY_TIMEOUT_S: Final = 2.0
+ROOT_ACCESS: Final = PropertyInfo(
+    name="AllowRootAccess",
+    kind="D",
+    default=0,
+    maximum=1,
+    doc="1: root on a client has root's rights here. 0: it is mapped to nobody (root squash).",
+)
+MANAGE_GROUPS: Final = PropertyInfo(
+    name="ManageGroups",
+    kind="D",
+    maximum=1,
+    doc="1: the node looks up the groups of a user, because a client sends at most 16. It must know every user.",
+)
+STATE_DIRECTORY: Final = PropertyInfo(
+    name="StateFolder",
+    kind="S",
+    default=".nfs",
+    doc="The directory for lock recovery records. It must move with the group, so keep it on the group's disk.",
+)
+
+
+def items(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:
+    """Return the stripped items of a list property, which need not be set."""
+    found = values.get(name)
+    return tuple(str(each).strip() for each in found) if isinstance(found, tuple) else ()
+
+
+def access_of(values: Mapping[str, PropertyValue], flavors: tuple[str, ...] = ("sys",)) -> tuple[Rule, ...]:
+    """Return the rules of Access and AllowRootAccess. Raises ValueError with a message for the user."""
+    squash = Squash.NONE if values.get("AllowRootAccess") else Squash.ROOT
+    return from_triples(items(values, "Access"), Rights(level=Level.DENIED, squash=squash, flavors=flavors))
+
+
+def nfs_responds(address: str) -> bool:
+    """Return whether an NFS server at the address replies to a NULL request. Raises OSError."""
+    xid = 1
+    with socket.create_connection((address, rpc.NFS_PORT), timeout=REPLY_TIMEOUT_S) as connection:
+        connection.sendall(rpc.record(rpc.encode(xid, rpc.CALL, rpc.RPC_VERSION, rpc.NFS, 4, 0, 0, b"", 0, b"")))
+        return connection.recv(8)[4:] == rpc.encode(xid)
+
+
+def server_name(resource: Resource) -> str:
+    """Return the server's identity, the same on every node. A client gives up its locks if the identity changes."""
+    return str(uuid.uuid5(uuid.NAMESPACE_URL, f"clussvc:{resource.id}"))

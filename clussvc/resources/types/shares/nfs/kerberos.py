@@ -1,0 +1,59 @@
+"""Kerberos for an NFS Share: its keytab, and the mapping of principals to users.
+
+A server accepts tickets with its keys alone, so nothing here contacts the KDC.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+KEYTAB_MAGIC: Final = b"\x05\x02"
+KEYTAB_BYTES_MAX: Final = 1 << 20
+
+
+def service_realms(keytab: Path) -> tuple[str, ...]:
+    """Return the realms in which the keytab has a key of ``nfs/``. Raises ValueError with a message for the user."""
+    try:
+        data = b""
+        if keytab.is_file() or not keytab.exists():
+            with keytab.open("rb") as stream:
+                data = stream.read(KEYTAB_BYTES_MAX)
+        if not data.startswith(KEYTAB_MAGIC):
+            raise ValueError(f"{keytab} is not a keytab; create it with kadmin's ktadd, or correct Keytab")
+        realms = sorted({realm for realm, service in _principals(data) if service == "nfs" and realm.isprintable()})
+    except OSError as error:
+        raise ValueError(f"{keytab} cannot be read ({error.strerror}); create it, or correct Keytab") from error
+    except struct.error as error:
+        raise ValueError(f"the keytab {keytab} is damaged; create it again") from error
+    if not realms:
+        raise ValueError(f"{keytab} has no key of nfs/NAME; add one for the name that clients mount")
+    return tuple(realms)
+
+
+def environment(keytab: Path, run_directory: Path) -> dict[str, str]:
+    """Return the variables that give the server its own replay cache, and the krb5.conf beside the keytab."""
+    own = keytab.with_name("krb5.conf")
+    return {"KRB5RCACHEDIR": str(run_directory)} | ({"KRB5_CONFIG": str(own)} if own.is_file() else {})
+
+
+def idmap_configuration(domain: str, realms: Sequence[str]) -> str:
+    """Return an idmapd.conf. The node's own would take the domain and the realm from the node's name."""
+    lines = ["[General]", f"Domain = {domain or (realms[0].lower() if realms else 'localdomain')}"]
+    lines += [f"Local-Realms = {','.join(realms)}"] if realms else []
+    return "\n".join([*lines, "[Translation]", "Method = nsswitch", ""])
+
+
+def _principals(data: bytes) -> Iterator[tuple[str, str]]:
+    """Yield the realm and the first part of the name of each key."""
+    offset = len(KEYTAB_MAGIC)
+    while offset < len(data):
+        (size,) = struct.unpack_from(">i", data, offset)
+        if size > 0:  # A negative size marks a deleted entry.
+            (realm_length,) = struct.unpack_from(">H", data, offset + 6)
+            realm, name_length = struct.unpack_from(f">{realm_length}sH", data, offset + 8)
+            (name,) = struct.unpack_from(f"{name_length}s", data, offset + 10 + realm_length)
+            yield realm.decode(errors="replace"), name.decode(errors="replace")
+        offset += 4 + abs(size)

@@ -1,0 +1,84 @@
+"""Start and supervision of the port mapper and status monitor that an NFS Share needs for version 3."""
+
+from __future__ import annotations
+
+import importlib.util
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.paths import private_run_directory
+from clussvc.resources.types.base import Resource
+from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares.nfs import rpc
+from clussvc.resources.types.shares.nfs.properties import ServerProperties
+
+MODULE: Final = "clussvc.resources.types.shares.nfs.rpc_services_main"
+LIBRARY: Final = "clussvc.native._rpcbind_redirect"
+CLIENTS_SHOWN_MAX: Final = 10
+
+
+def obstacles(properties: ServerProperties, address: str) -> list[str]:
+    """Return why this node cannot serve version 3 at that address."""
+    remedy = (
+        "NFS version 3 has its own port mapper at the group's address, so run 'systemctl mask --now rpcbind.socket "
+        "rpcbind.service', or restrict rpcbind to the node's own addresses"
+    )
+    found = [f"{reason}: {remedy}" for reason in missing(ports=(rpc.PORTMAP_PORT,), address=address)]
+    ports = (rpc.MOUNT_PORT, rpc.LOCK_PORT) if properties.version3_locks else (rpc.MOUNT_PORT,)
+    found += [
+        f"{reason}: NFS version 3 needs it, so stop that program" for reason in missing(ports=ports, address=address)
+    ]
+    if not _library():
+        found.append(f"the compiled library {LIBRARY} is missing on this node: install clussvc again")
+    return found
+
+
+def start(resource: Resource, properties: ServerProperties, address: str, state: Path) -> dict[str, str]:
+    """Start the port mapper, and return the environment variables that make Ganesha use it."""
+    status = _status_path(resource)
+    status.unlink(missing_ok=True)
+    argv = [sys.executable, "-m", MODULE, address, str(status), f"--grace={properties.grace_s}"]
+    argv += [f"--locks={state}"] * properties.version3_locks + ["--version4"] * properties.version4
+    process = resource.start_process(argv, essential=False)
+    resource.wait_until(lambda: process.ended is not None or status.exists(), every_ms=10)
+    if process.ended is not None:
+        raise ClusterError("start-failed", f"{resource.last_output().strip().rpartition(os.linesep)[2]} ({address})")
+    resource.need_process(process)
+    # LD_PRELOAD cannot name a path with a space or a colon, which the installation's might have.
+    link = status.with_name("rpcbind_redirect.so")
+    link.unlink(missing_ok=True)
+    link.symlink_to(_library())
+    return {"LD_PRELOAD": str(link), "CLUSSVC_RPCBIND_PORT": str(_status(resource)["port"])}
+
+
+def report_late_clients(resource: Resource) -> None:
+    """Raise a warning while there are clients that could not be notified within the grace period."""
+    if late := _status(resource).get("late"):
+        resource.raise_warning(
+            "lock-recovery",
+            "these NFS version 3 clients did not answer within the grace period, and have lost any locks that they "
+            f"held: {', '.join(late[:CLIENTS_SHOWN_MAX])}. Restart their programs that use locks, and let the group's "
+            "address reach rpcbind and rpc.statd on the clients",
+        )
+    else:
+        resource.clear_warning("lock-recovery")
+
+
+def _library() -> str:
+    found = importlib.util.find_spec(LIBRARY)
+    return found.origin or "" if found else ""
+
+
+def _status_path(resource: Resource) -> Path:
+    return private_run_directory(resource) / "rpc-services.json"
+
+
+def _status(resource: Resource) -> dict[str, Any]:
+    try:
+        return dict(json.loads(_status_path(resource).read_bytes()))
+    except FileNotFoundError:
+        return {}
