@@ -5,13 +5,15 @@
  * server there when it starts or stops, and asks it for the status monitor. A mount namespace would not cover the
  * loopback port, and would keep the disks of other groups mounted.
  *
- * CLUSSVC_RPCBIND_PORT is the port at 127.0.0.1 that replaces port 111. This is not a Python module.
+ * With CLUSSVC_RPCBIND_PORT=N, port N of 127.0.0.1 replaces port 111, and the abstract socket clussvc-rpcbind-N replaces
+ * rpcbind.sock. This is not a Python module.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -19,47 +21,50 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-enum { RPCBIND_PORT = 111 };
+enum { RPCBIND_PORT = 111, PATH_OFFSET = offsetof(struct sockaddr_un, sun_path) };
 static const char SOCKET_NAME[] = "/rpcbind.sock";
 
-/* Return whether the address is rpcbind's, other than its IPv4 loopback port. Ganesha then falls back to that port. */
-static int
-is_other_way_to_rpcbind(const struct sockaddr *address, socklen_t length)
-{
-    const size_t header = offsetof(struct sockaddr_un, sun_path);
+union address {
+    struct sockaddr_storage any;
+    struct sockaddr_un local;
+    struct sockaddr_in ipv4;
+    struct sockaddr_in6 ipv6;
+};
 
-    if (address->sa_family == AF_UNIX && length > header)
-        return memmem((const char *)address + header, length - header, SOCKET_NAME, strlen(SOCKET_NAME)) != NULL;
-    if (address->sa_family == AF_INET6 && length >= sizeof(struct sockaddr_in6)) {
-        struct sockaddr_in6 target;
-
-        memcpy(&target, address, sizeof(target));
-        return IN6_IS_ADDR_LOOPBACK(&target.sin6_addr) && target.sin6_port == htons(RPCBIND_PORT);
-    }
-    return 0;
-}
-
-/* The C library declares connect() with an argument type of its own, so this function gets the name from the linker. */
+/* The C library declares connect() with an argument type of its own, so the name is given only to the linker. */
 int redirected_connect(int fd, const struct sockaddr *address, socklen_t length) __asm__("connect");
 
 int
 redirected_connect(int fd, const struct sockaddr *address, socklen_t length)
 {
-    const char *port = getenv("CLUSSVC_RPCBIND_PORT");
-    struct sockaddr_in target;
+    const char *setting = getenv("CLUSSVC_RPCBIND_PORT");
+    union address target;
+    uint16_t port;
 
-    if (port == NULL || address == NULL || length < sizeof(sa_family_t))
+    if (setting == NULL || address == NULL || length > sizeof(target))
         return (int)syscall(SYS_connect, fd, address, length);
-    if (is_other_way_to_rpcbind(address, length)) {
-        errno = ECONNREFUSED;
-        return -1;
-    }
-    if (address->sa_family == AF_INET && length >= sizeof(target)) {
-        memcpy(&target, address, sizeof(target));
-        if (target.sin_addr.s_addr == htonl(INADDR_LOOPBACK) && target.sin_port == htons(RPCBIND_PORT)) {
-            target.sin_port = htons((uint16_t)strtoul(port, NULL, 10));
-            return (int)syscall(SYS_connect, fd, &target, sizeof(target));
+    port = (uint16_t)strtoul(setting, NULL, 10);
+    memset(&target, 0, sizeof(target));
+    memcpy(&target, address, length);
+
+    switch (target.any.ss_family) {
+    case AF_UNIX:
+        if (memmem(target.local.sun_path, sizeof(target.local.sun_path), SOCKET_NAME, strlen(SOCKET_NAME)) != NULL) {
+            target.local.sun_path[0] = '\0';
+            length = PATH_OFFSET + 1;
+            length += snprintf(target.local.sun_path + 1, sizeof(target.local.sun_path) - 1, "clussvc-rpcbind-%u", port);
         }
+        break;
+    case AF_INET:
+        if (target.ipv4.sin_addr.s_addr == htonl(INADDR_LOOPBACK) && target.ipv4.sin_port == htons(RPCBIND_PORT))
+            target.ipv4.sin_port = htons(port);
+        break;
+    case AF_INET6:
+        if (IN6_IS_ADDR_LOOPBACK(&target.ipv6.sin6_addr) && target.ipv6.sin6_port == htons(RPCBIND_PORT)) {
+            errno = ECONNREFUSED;
+            return -1;
+        }
+        break;
     }
-    return (int)syscall(SYS_connect, fd, address, length);
+    return (int)syscall(SYS_connect, fd, &target, length);
 }

@@ -54,6 +54,6 @@ def check_settings(trial: Trial, properties: ServerProperties) -> list[str]:
 
 def last_error(log: str) -> str:
     """Return the lines of Ganesha's log that explain a failure, without the backtrace or harmless D-Bus messages."""
-    fatal = re.findall(r":FATAL :(.*)", log)[-1:]
+    fatal = re.findall(r":(?:FATAL|DISP :MAJ) :(.*)", log)[-1:]
     causes = [each for each in re.findall(r":(?:FSAL|EXPORT|CONFIG) :CRIT :(.*)", log) if not _SUMMARIES.search(each)]
     return "; ".join([*causes[-3:], *fatal]) or "its log gives no reason"

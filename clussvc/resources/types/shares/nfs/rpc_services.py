@@ -19,7 +19,7 @@ PROTOCOLS: Final = {"tcp": 6, "udp": 17}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caller:
-    """The origin of a call. ``is_server`` means root at the loopback port, which is how Ganesha calls."""
+    """The origin of a call. ``is_server`` means root at a local socket, which is how Ganesha calls."""
 
     address: str
     is_server: bool = False

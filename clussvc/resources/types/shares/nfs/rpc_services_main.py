@@ -12,6 +12,7 @@ import contextlib
 import json
 import secrets
 import socket
+import struct
 import time
 from collections.abc import Coroutine
 from functools import partial
@@ -61,7 +62,10 @@ class Daemon:
             public = await asyncio.start_server(partial(self._serve, False), self._address, rpc.PORTMAP_PORT)
             local = await asyncio.start_server(partial(self._serve, True), "127.0.0.1", 0)
             self._services.local_port = local.sockets[0].getsockname()[1]
-            async with public, local:
+            registrations = await asyncio.start_unix_server(
+                partial(self._serve, True), f"\0clussvc-rpcbind-{self._services.local_port}"
+            )
+            async with public, local, registrations:
                 self._report([])
                 await self._server_ready.wait()
                 await self._recover()
@@ -98,8 +102,7 @@ class Daemon:
     async def _serve(self, is_local: bool, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._connections += 1
         try:
-            host, port = (writer.get_extra_info("peername") or ("", 0))[:2]
-            caller = Caller(address=canonical(host), is_server=is_local and port < RESERVED_PORTS.stop, is_tcp=True)
+            caller = _caller(writer.get_extra_info("socket"), is_local)
             # Ganesha keeps its connection open for as long as any client has a lock.
             while caller.is_server or self._connections <= CONNECTIONS_MAX:
                 message = await asyncio.wait_for(_read_record(reader), None if caller.is_server else IDLE_S)
@@ -153,6 +156,14 @@ class Daemon:
             connection.send(rpc.call(xid, program, version, procedure, arguments))
             waiting = asyncio.get_running_loop().sock_recv(connection, rpc.MESSAGE_BYTES_MAX)
             return rpc.results(xid, await asyncio.wait_for(waiting, 2 * RETRY_S))
+
+
+def _caller(connection: socket.socket, is_local: bool) -> Caller:
+    if connection.family == socket.AF_UNIX:
+        _, uid, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+        return Caller(address="", is_server=uid == 0, is_tcp=True)
+    host, port = connection.getpeername()[:2]
+    return Caller(address=canonical(host), is_server=is_local and port < RESERVED_PORTS.stop, is_tcp=True)
 
 
 def _bind_reserved(connection: socket.socket, source: str) -> None:
