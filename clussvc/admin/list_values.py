@@ -33,6 +33,9 @@ _ITEM_STARTS: Final[Mapping[tuple[str, str], str]] = {
     ("File Share", "Settings"): _SAMBA_PARAMETER,
     ("Message Queuing", "Settings"): _ASSIGNMENT,
     ("Network Name", "Services"): r"_\S+\._",
+    ("NFS Share", "Settings"): _ASSIGNMENT,
+    ("NFS Share", "ShareAccess"): r"[\w./-]+\s",
+    ("NFS Share", "ShareSettings"): r"[\w./-]+:\w+\s*=",
     ("PostgreSQL Copy", "Access"): r"(local|host\w*|include\w*)\s|#",
     ("PostgreSQL Copy", "BackupOptions"): _ASSIGNMENT,
     ("PostgreSQL Copy", "BackupSecrets"): _ASSIGNMENT,
@@ -64,6 +67,8 @@ def items_of(type_name: str, name: str, text: str, parts: tuple[str, ...]) -> tu
 
 def _may_contain_comma(name: str, item: str) -> bool:
     """Return whether this item can contain a comma. If not, the next fragment is refused as a malformed item."""
+    if name == "ShareAccess":
+        return item.count("(") > item.count(")")
     if name == "Volumes":
         return item.count(":") >= 2
     return name in ("Access", "NotifyWebhookHeaders") or "=" in item

@@ -25,7 +25,7 @@ _RELOADS_ALL_BUT: Final[Mapping[str, tuple[str, ...]]] = {
     "Health Check": (),
     "Mirror Replica": ("Port", "MirrorId"),
     "Network Name": ("Name", "DnsSuffix"),
-    "NFS Share": ("GracePeriod", "StateFolder"),
+    "NFS Share": ("GracePeriod", "StateFolder", "Versions", "Version3Locks", "Keytab", "IdmapDomain", "Settings"),
     "Notify Command": (),
     "PgBouncer Control": (),
     "PostgreSQL Reader": ("Folder", "Port", "User"),

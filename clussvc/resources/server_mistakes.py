@@ -18,7 +18,7 @@ _PATHS_ON_DISK: Final = {
     "File Share": ("Path", "StateFolder"),
     "Kernel NFS Share": ("Path", "StateFolder"),
     "Message Queuing": ("Folder",),
-    "NFS Share": ("Path", "FurtherShares", "StateFolder"),
+    "NFS Share": ("Path", "FurtherShares", "StateFolder", "Keytab"),
     "PostgreSQL": ("DataFolder",),
     "Print Spooler": ("DefaultSpoolDirectory",),
     "Virtual Machine": ("Disks",),
