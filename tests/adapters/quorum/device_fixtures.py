@@ -17,6 +17,7 @@ from clussvc.quorum.devices import iscsi
 from clussvc.quorum.devices.factory import open_device
 from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import SECTOR_BYTES
+from tests.adapters.linux.multipath.fakes import Target
 from tests.adapters.quorum import kernel_target
 from tests.adapters.quorum.fake_disks import KernelDisk, MemoryDisk
 from tests.adapters.quorum.fake_iscsi_target import FakeIscsiTarget, Quirks
@@ -35,7 +36,7 @@ needs_kernel_target = pytest.mark.skipif(
     not kernel_target.available(), reason="the kernel of this machine has no SCSI target; script/test-kernels has one"
 )
 KINDS_WITH_RESERVATIONS = (
-    "memory", "kernel-scsi", "kernel-linux", "kernel-nvme",
+    "memory", "kernel-scsi", "kernel-linux", "kernel-nvme", "multipath",
     pytest.param("iscsi-by-name", marks=needs_library), pytest.param("iscsi-strangers", marks=needs_library),
     pytest.param("tgt", marks=needs_target), pytest.param("kernel-target", marks=needs_kernel_target),
     pytest.param("kernel-target-iscsi", marks=needs_kernel_target),
@@ -137,12 +138,14 @@ def open_one(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Open]:
     odd = (
         FakeIscsiTarget(Quirks(strangers=kind == "iscsi-strangers"), size_bytes=SIZE_BYTES) if "iscsi" in kind else None
     )
-    memory = MemoryDisk(SIZE_BYTES)
+    memory, multipath = MemoryDisk(SIZE_BYTES), Target(file)
     kernel = KernelDisk(file, KERNEL_KINDS.get(kind, "scsi"))
 
     def open_it(machine: int) -> QuorumDevice:
         if kind == "memory":
             return memory.open(machine)
+        if kind == "multipath":
+            return multipath.open(machine, rotate=True)
         if kind.startswith("kernel-"):
             return kernel.open(machine)
         if kind == "loop":
