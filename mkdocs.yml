@@ -87,6 +87,7 @@ nav:
           - how-to/health-checks.md
           - how-to/existing-services.md
           - how-to/shared-disks.md
+          - how-to/multipath.md
           - how-to/mirrored-disk.md
           - how-to/dns-names.md
           - how-to/multi-subnet.md
@@ -179,6 +180,7 @@ nav:
           - decisions/live-migration.md
           - decisions/probes.md
           - decisions/shared-disks.md
+          - decisions/multipath.md
           - decisions/mirrored-disk.md
           - decisions/checking-changes.md
           - decisions/networks.md

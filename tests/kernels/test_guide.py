@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.guides.catalog import run
+from tests.guides.catalog import Guide, run
 from tests.guides.runner import Runner
 from tests.kernels.guides import MULTIPATH
 from tests.kernels.san import San, needs_multipath
@@ -38,7 +38,7 @@ def test_the_guide_works_and_lost_paths_cause_no_failover(san: San, tmp_path: Pa
             + run("NODE1 reject='no longer owns|has failed'", "cluster events")
             + run("NODE2 expect=kept", "cluster group move APP NODE2 --timeout 240 && cat /srv/app/test")
         )
-        runner.run_steps(first, later)
+        runner.run(Guide(page="decisions/multipath.md", after=first, setup=later))
         assert path != quorum.holding_path() and key in quorum.keys()
         assert [False, True, True] == [san.may_write(*each) for each in ((1, 2), (2, 1), (2, 2))]
     finally:
