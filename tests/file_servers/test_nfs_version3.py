@@ -3,6 +3,7 @@
 import shutil
 import socket
 import subprocess
+import sys
 from contextlib import contextmanager
 
 import pytest
@@ -17,6 +18,17 @@ from tests.waiting import wait_until
 
 pytestmark = real
 VMWARE_HANDLE_BYTES_MAX = 56
+SOCKET_ACTIVATION = """
+import os, socket
+local, stream, datagram = socket.socket(socket.AF_UNIX), socket.socket(), socket.socket(type=socket.SOCK_DGRAM)
+stream.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+for each, address in ((local, "/run/rpcbind.sock"), (stream, ("127.0.0.1", 111)), (datagram, ("127.0.0.1", 111))):
+    each.bind(address)
+    each.set_inheritable(True)
+local.listen(), stream.listen()
+os.execvpe("rpcbind", ["rpcbind", "-f"], os.environ | {"LISTEN_PID": str(os.getpid()), "LISTEN_FDS": "3"})
+"""
+"""Starts rpcbind as systemd does if rpcbind.socket names only the loopback address."""
 
 
 def read(site, path, at=FIRST):
@@ -66,7 +78,7 @@ def test_the_rpcbind_of_the_node_is_named_if_it_takes_the_port(site):
         site.offline(site.online(share(site, Versions=("4",))))
 
 
-@needs(rpcinfo="rpcbind", **{"rpc.statd": "nfs-common", "systemd-socket-activate": "systemd"})
+@needs(rpcinfo="rpcbind", **{"rpc.statd": "nfs-common"})
 def test_beside_an_rpcbind_and_statd_at_the_addresses_of_the_node(site):
     """The node's own services keep their registrations, and hear nothing of the server's clients."""
 
@@ -76,8 +88,7 @@ def test_beside_an_rpcbind_and_statd_at_the_addresses_of_the_node(site):
     site.run(
         "sh", "-ec", "mount -t tmpfs own /var/lib/nfs; mkdir /var/lib/nfs/sm /var/lib/nfs/sm.bak; rm -f /run/rpcbind*"
     )
-    sockets = ("-l", "/run/rpcbind.sock", "-l", "127.0.0.1:111")
-    with running(site, "systemd-socket-activate", *sockets, shutil.which("rpcbind"), "-f"):
+    with running(site, sys.executable, "-c", SOCKET_ACTIVATION):
         wait_until(lambda: "portmapper" in table(), "rpcbind runs")
         with running(site, "rpc.statd", "-F", "--no-notify"):
             wait_until(lambda: table().count("status") == 2, "rpc.statd runs")

@@ -142,8 +142,9 @@ def receive_notification(listener):
     while True:
         message, peer = listener.recvfrom(1024)
         reader = rpc.Reader(message)
-        xid, _, _, program, _, _ = (reader.number() for _ in range(6))
+        xid, _, _, program, version, _ = (reader.number() for _ in range(6))
         reader.number(), reader.opaque(), reader.number(), reader.opaque()
-        listener.sendto(rpc.reply(xid, 0, encode(rpc.PORTMAP_PORT) if program == rpc.PORTMAP else b""), peer)
+        port = rpc.PORTMAP_PORT if version == 2 else f"{listener.getsockname()[0]}.0.{rpc.PORTMAP_PORT}"
+        listener.sendto(rpc.reply(xid, 0, encode(port) if program == rpc.PORTMAP else b""), peer)
         if program == rpc.STATUS:
             return peer[0], reader.opaque().decode(), reader.number()

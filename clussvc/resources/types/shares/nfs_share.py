@@ -49,7 +49,7 @@ from clussvc.resources.types.shares.nfs.ganesha_check import (
     check_settings,
     last_error,
 )
-from clussvc.resources.types.shares.nfs.ganesha_conf import IDMAP_FILE, Instance, render
+from clussvc.resources.types.shares.nfs.ganesha_conf import IDMAP_FILE, Instance, render, unreadable_networks
 from clussvc.resources.types.shares.nfs.lookup import exported
 from clussvc.resources.types.shares.nfs.properties import PROPERTIES, ServerProperties, parse
 from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
@@ -127,6 +127,8 @@ class NFSShare(ResourceType):
                 problems += missing_directory(trial, name, path)
         if {"Access", "ShareAccess"} & set(trial.changed):
             problems += check_names(trial, list(properties.rules.values()))
+        if not trial.changed or {"Access", "ShareAccess"} & set(trial.changed):
+            problems += unreadable_networks(properties)
         if trial.online and properties.keytab and (keytab := trial.path_on_disk(properties.keytab)):
             try:
                 kerberos.service_realms(keytab)
@@ -247,7 +249,7 @@ class NFSShare(ResourceType):
             self._realms = kerberos.service_realms(keytab) if keytab else ()
         mapping = kerberos.idmap_configuration(self._properties().idmap_domain, self._realms)
         write_atomically(directory / IDMAP_FILE, mapping.encode(), mode=0o600)
-        return kerberos.environment(keytab, directory) if keytab else {}
+        return kerberos.prepare(keytab, directory) if keytab else {}
 
     def _check_keytab(self) -> None:
         keytab = self._keytab()

@@ -25,7 +25,12 @@ WITHOUT_BUS: Final = {"DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/dev/null"}
 """Disables D-Bus, because all servers of the node would share one name on the system bus."""
 WITHOUT_IPV6: Final = (sys.executable, "-I", "-S", without_ipv6.__file__)
 ABSENT_ADDRESS: Final = "192.0.2.1"
-_SUMMARIES: Final = re.compile(r"errors in block|Errors processing|errors while processing|is NULL", re.IGNORECASE)
+IN_EMPTY_NETWORK: Final = (
+    *("unshare", "--net", "sh", "-ec"),
+    # Ganesha cannot parse an IPv4 address on a machine that has none.
+    *('ip link set lo up; ip address add 192.0.2.2/32 dev lo; exec "$@"', "sh"),
+)
+_SUMMARIES: Final = re.compile(r"errors (found|in) block|Errors processing|errors while processing|is NULL", re.IGNORECASE)
 
 
 def check_settings(trial: Trial, properties: ServerProperties) -> list[str]:
@@ -38,7 +43,7 @@ def check_settings(trial: Trial, properties: ServerProperties) -> list[str]:
     checked = replace(properties, idmap_domain="", version4=True)
     configuration = render(instance, checked, exports, dict.fromkeys(properties.paths, ()))
     argv = [PROGRAM, "-F", "-L", str(folder / "log"), "-f", str(trial.write("ganesha.conf", configuration))]
-    done = trial.run(["unshare", "--net", *WITHOUT_IPV6, *argv, "-p", str(folder / "pid")], environment=WITHOUT_BUS)
+    done = trial.run([*IN_EMPTY_NETWORK, *WITHOUT_IPV6, *argv, "-p", str(folder / "pid")], environment=WITHOUT_BUS)
     log = (folder / "log").read_text(errors="replace") if (folder / "log").exists() else ""
     lines, problems = configuration.splitlines(), {}
     for number, text in re.findall(r"Config File \(.*?:(\d+)\): (.*)", log):

@@ -18,6 +18,10 @@ ACCESS_TYPES: Final = {Level.DENIED: "None", Level.READ: "RO", Level.WRITE: "RW"
 SQUASH: Final = {Squash.ALL: "All_Squash", Squash.ROOT: "Root_Squash", Squash.NONE: "No_Root_Squash"}
 NAME_CACHE_S: Final = 60
 """Ganesha also caches a failed reverse lookup, by default for an hour."""
+UNREADABLE_PREFIXES: Final = range(100, 120)
+"""Ganesha ignores a network whose prefix length has three digits. Smaller networks than these are listed in full."""
+LEASE_MIN_S: Final = 2
+"""With a shorter lease, Ganesha never ends the grace period."""
 IDMAP_FILE: Final = "idmapd.conf"
 
 Parameters = dict[str, object]
@@ -53,6 +57,16 @@ def render(
     return "".join(f"{line}\n" for line in lines)
 
 
+def unreadable_networks(properties: ServerProperties) -> list[str]:
+    """Return a problem for each network in the access lists that Ganesha would ignore."""
+    networks = {rule.client for rules in properties.rules.values() for rule in rules if rule.kind is Kind.NETWORK}
+    return [
+        f"Ganesha ignores the network {each}: use a prefix length below 100, or of 120 or more"
+        for each in sorted(networks)
+        if ip_network(each).prefixlen in UNREADABLE_PREFIXES
+    ]
+
+
 def _server_blocks(instance: Instance, properties: ServerProperties) -> dict[str, Parameters]:
     core: Parameters = {
         "Protocols": _protocols(properties),
@@ -62,10 +76,11 @@ def _server_blocks(instance: Instance, properties: ServerProperties) -> dict[str
         # Without this, version 6 exits if it lacks CAP_SYS_RESOURCE. Older versions only warn that it is unknown.
         "Allow_Set_Io_Flusher_Fail": True,
     }
+    grace_s = max(properties.grace_s or 10, LEASE_MIN_S)
     version4: Parameters = {
         # A client that does not renew its NFS lease loses its locks, so the lease must not exceed the grace period.
-        "Lease_Lifetime": properties.grace_s or 10,
-        "Grace_Period": properties.grace_s or 10,
+        "Lease_Lifetime": grace_s,
+        "Grace_Period": grace_s,
         "Graceless": not properties.grace_s,
         "Server_Scope": f'"{instance.identity}"',
         "Server_Owner": f'"{instance.identity}"',
@@ -136,8 +151,8 @@ def _clients(server: str, rule: Rule) -> str:
     network = ip_network(rule.client)
     if network.version != ip_address(server).version:
         return ""
-    if network.num_addresses == 1:
-        return str(network.network_address)
+    if network.num_addresses == 1 or network.prefixlen >= UNREADABLE_PREFIXES.stop:
+        return ", ".join(map(str, network))
     return str(network) if network.prefixlen else "*"
 
 

@@ -5,13 +5,20 @@ A server accepts tickets with its keys alone, so nothing here contacts the KDC.
 
 from __future__ import annotations
 
+import os
 import struct
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import write_atomically
+
 KEYTAB_MAGIC: Final = b"\x05\x02"
 KEYTAB_BYTES_MAX: Final = 1 << 20
+WITHOUT_KDC: Final = "[libdefaults]\ndns_lookup_kdc = false\ndns_canonicalize_hostname = false\n[realms]*\n"
+"""Hides the KDCs; the asterisk overrides later files. At its start, Ganesha would wait for a ticket that only NFS 4.0
+delegations need, and neither end the grace period nor handle signals meanwhile.
+"""
 
 
 def service_realms(keytab: Path) -> tuple[str, ...]:
@@ -33,10 +40,12 @@ def service_realms(keytab: Path) -> tuple[str, ...]:
     return tuple(realms)
 
 
-def environment(keytab: Path, run_directory: Path) -> dict[str, str]:
-    """Return the variables that give the server its own replay cache, and the krb5.conf beside the keytab."""
-    own = keytab.with_name("krb5.conf")
-    return {"KRB5RCACHEDIR": str(run_directory)} | ({"KRB5_CONFIG": str(own)} if own.is_file() else {})
+def prepare(keytab: Path, run_directory: Path) -> dict[str, str]:
+    """Write the server's Kerberos configuration, and return its environment variables. Raises ClusterError."""
+    own, beside = run_directory / "krb5.conf", keytab.with_name("krb5.conf")
+    write_atomically(own, WITHOUT_KDC.encode(), mode=0o600)
+    shared = beside if beside.is_file() else os.environ.get("KRB5_CONFIG", "/etc/krb5.conf")
+    return {"KRB5RCACHEDIR": str(run_directory), "KRB5_CONFIG": f"{own}:{shared}"}
 
 
 def idmap_configuration(domain: str, realms: Sequence[str]) -> str:

@@ -15,7 +15,6 @@ BLOCKS: Final = (
     "MDCACHE",
     "EXPORT_DEFAULTS",
     "DIRECTORY_SERVICES",
-    "VFS",
     "LOG.COMPONENTS",
 )
 LOG_LEVELS: Final = ("EVENT", "INFO", "DEBUG", "MID_DEBUG", "FULL_DEBUG")

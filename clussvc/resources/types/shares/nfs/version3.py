@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import importlib.util
 import json
-import os
 import sys
 from pathlib import Path
 from typing import Any, Final
@@ -19,15 +19,15 @@ from clussvc.resources.types.shares.nfs.properties import ServerProperties
 MODULE: Final = "clussvc.resources.types.shares.nfs.rpc_services_main"
 LIBRARY: Final = "clussvc.native._rpcbind_redirect"
 CLIENTS_SHOWN_MAX: Final = 10
+RPCBIND_REMEDY: Final = (
+    "NFS version 3 has its own port mapper at the group's address, so run 'systemctl mask --now rpcbind.socket "
+    "rpcbind.service', or restrict rpcbind to the node's own addresses"
+)
 
 
 def obstacles(properties: ServerProperties, address: str) -> list[str]:
     """Return why this node cannot serve version 3 at that address."""
-    remedy = (
-        "NFS version 3 has its own port mapper at the group's address, so run 'systemctl mask --now rpcbind.socket "
-        "rpcbind.service', or restrict rpcbind to the node's own addresses"
-    )
-    found = [f"{reason}: {remedy}" for reason in missing(ports=(rpc.PORTMAP_PORT,), address=address)]
+    found = [f"{reason}: {RPCBIND_REMEDY}" for reason in missing(ports=(rpc.PORTMAP_PORT,), address=address)]
     ports = (rpc.MOUNT_PORT, rpc.LOCK_PORT) if properties.version3_locks else (rpc.MOUNT_PORT,)
     found += [
         f"{reason}: NFS version 3 needs it, so stop that program" for reason in missing(ports=ports, address=address)
@@ -46,7 +46,9 @@ def start(resource: Resource, properties: ServerProperties, address: str, state:
     process = resource.start_process(argv, essential=False)
     resource.wait_until(lambda: process.ended is not None or status.exists(), every_ms=10)
     if process.ended is not None:
-        raise ClusterError("start-failed", f"{resource.last_output().strip().rpartition(os.linesep)[2]} ({address})")
+        reason = resource.last_output().strip().rpartition("\n")[2]
+        remedy = f": {RPCBIND_REMEDY}" if f"[Errno {errno.EADDRINUSE}]" in reason else ""
+        raise ClusterError("start-failed", f"{reason} ({address}, port {rpc.PORTMAP_PORT}){remedy}")
     resource.need_process(process)
     # LD_PRELOAD cannot name a path with a space or a colon, which the installation's might have.
     link = status.with_name("rpcbind_redirect.so")
