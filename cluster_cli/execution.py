@@ -31,6 +31,7 @@ _MODULES: Final = {
     "resource": "resource",
     "fence": "fence",
     "mirror": "mirror.command",
+    "fileserver": "file_server.command",
     "resourcetype": "restype",
     "network": "network",
     "netinterface": "network",

@@ -22,6 +22,7 @@ OBJECT_NAMES = (
     "Nlb",
     "PostgreSQL",
     "Mirror",
+    "FileServer",
 )
 """The Pyro5 object ids of the handlers."""
 

@@ -221,9 +221,9 @@ def _is_legacy_cluster_name(args: Sequence[str]) -> bool:
     """Return whether the first word is a cluster name, although it is also the name of one of LATER_OBJECTS.
 
     That is so if the next word is an object, or an action of the cluster that the later object does not have.
-    ``mirror`` was added after 0.2.0, so it is a cluster name in every line that 0.2.0 accepted.
+    ``mirror`` and ``fileserver`` were added after 0.2.0, so they are cluster names in every line that 0.2.0 accepted.
     """
-    if args and args[0].casefold() == "mirror" and (not args[1:] or is_option(args[1])):
+    if args and args[0].casefold() in ("mirror", "fileserver") and (not args[1:] or is_option(args[1])):
         return True
     if len(args) < 2 or (first := args[0].casefold()) not in LATER_OBJECTS:
         return False

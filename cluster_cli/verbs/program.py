@@ -22,6 +22,7 @@ COMMANDS: Final = {
     "network": "networks:network",
     "fence": "fencing:fence",
     "mirror": "mirrors:mirror",
+    "file-server": "file_servers:file_server",
     "quorum": "quorum:quorum",
     "config": "configuration:config",
     "maintenance": "operation:maintenance",

@@ -10,6 +10,7 @@ from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.configuration import ConfigurationHandler
 from clussvc.admin.handlers.event_stream import EventStreamHandler
 from clussvc.admin.handlers.fence import FenceHandler
+from clussvc.admin.handlers.file_server import FileServerHandler
 from clussvc.admin.handlers.group import GroupHandler
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.handlers.maintenance import UpkeepHandler
@@ -39,6 +40,7 @@ HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "Nlb": NlbHandler,
     "PostgreSQL": PostgreSQLHandler,
     "Mirror": MirrorHandler,
+    "FileServer": FileServerHandler,
 }
 """The handler classes, by Pyro5 object name."""
 

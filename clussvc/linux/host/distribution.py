@@ -46,6 +46,7 @@ _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "kea-dhcp4-server": ("kea", "kea", "kea"),
     # SUSE names the library's package after its soname, which differs by release. The utilities depend on it.
     "libiscsi7": ("libiscsi", "libiscsi", "libiscsi-utils"),
+    "libnss-winbind": ("samba-winbind-modules", "samba-winbind-modules", "samba-winbind-libs"),
     "libpq5": ("libpq", "libpq", "libpq5"),
     "mariadb-server": ("mariadb-server", "mariadb-server", "mariadb"),
     "nfs-kernel-server": ("nfs-utils", "nfs-utils", "nfs-kernel-server"),
@@ -56,6 +57,7 @@ _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "samba": ("samba samba-common-tools", "samba samba-common-tools", "samba samba-client"),
     "samba-vfs-modules": ("samba", "samba", "samba"),
     "valkey-server": ("valkey", "valkey", "valkey"),
+    "winbind": ("samba-winbind samba-winbind-clients", "samba-winbind samba-winbind-clients", "samba-winbind"),
 }
 """The packages that replace a Debian package in the families of ``_COLUMNS``. Other packages have one name."""
 _AGENTS: Final = ("fence-agents", "resource-agents")

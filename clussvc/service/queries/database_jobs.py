@@ -1,6 +1,7 @@
-"""The ``database job`` node query: starts a PostgreSQL job on this node, or reports its state.
+"""The node queries ``database job`` and ``domain job``: start a job on this node, or report its state.
 
-See :mod:`clussvc.resources.types.postgresql.jobs.job`. The state is in files, so it survives a restart of the service.
+See :mod:`clussvc.resources.types.postgresql.jobs.job` and :mod:`clussvc.resources.types.shares.domain.jobs`. The state
+is in files, so it survives a restart of the service.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.process.tree import started_at
+from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.ports import ClusterAccess
 
 KEPT_S: Final = 3_600
@@ -29,7 +31,8 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
     path = run / "database-jobs" / f"{question['id']}.json"
     with _STARTING:
         if "start" in question and not path.with_suffix(".pid").exists():
-            _start(path, question["start"])
+            kind = "domain" if question.get("topic") == DOMAIN_JOB_TOPIC else "database"
+            _start(path, f"clussvc.service.{kind}_job_main", question["start"])
     running = _is_running(path)
     state = json.loads(path.read_text()) if path.exists() else {"progress": ""}
     if "progress" in state and not running:
@@ -38,13 +41,13 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
     return {"state": {**state, **redacted}}
 
 
-def _start(path: Path, request: Mapping[str, Any]) -> None:
+def _start(path: Path, module: str, request: Mapping[str, Any]) -> None:
     path.parent.mkdir(mode=0o700, exist_ok=True)
     for old in path.parent.glob("*.json"):
         if time.time() - old.stat().st_mtime > KEPT_S and not _is_running(old):
             old.with_suffix(".pid").unlink(missing_ok=True)
             old.unlink()
-    argv = [sys.executable, "-m", "clussvc.service.database_job_main", str(path)]
+    argv = [sys.executable, "-m", module, str(path)]
     process = subprocess.Popen(argv, stdin=subprocess.PIPE, start_new_session=True)
     path.with_suffix(".pid").write_text(json.dumps([process.pid, started_at(process.pid)]))
     threading.Thread(target=process.communicate, args=(json.dumps(request).encode(),), name="job", daemon=True).start()

@@ -25,7 +25,7 @@
   history    ``entries`` of the event history ``after`` a cursor, up to the first gap
   =========  =========================================================================================================
 
-The quorum topics are in :mod:`clussvc.service.queries.quorum`, and PostgreSQL jobs in
+The quorum topics are in :mod:`clussvc.service.queries.quorum`, and the jobs of PostgreSQL and of domains in
 :mod:`clussvc.service.queries.database_jobs`.
 
 Each reply has ``ahead_ms``, the offset of that node's clock from this one's. A failed query has only ``silent``, the
@@ -61,6 +61,7 @@ from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.records import GAP
+from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.model.resources.figures import FIGURES_TOPIC
 from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
@@ -179,6 +180,7 @@ class NodeQueries:
             PATHS_TOPIC: lambda question: {"paths": archives.describe(question["paths"])},
             "suspension": lambda question: answer_suspension(self._access, self._inspector, question),
             JOB_TOPIC: lambda question: answer_job(self._access, self._node_config.run, question),
+            DOMAIN_JOB_TOPIC: lambda question: answer_job(self._access, self._node_config.run, question),
             FIGURES_TOPIC: lambda _: answer_figures(self._node_config.run),
             MIRROR_TOPIC: lambda question: answer_mirror_disk(self._node_config.addresses, question),
             "log": self._log,

@@ -12,6 +12,7 @@ from typing import Final
 from cluster_cli.grammar.objects.certificates import ADMIN_CERTIFICATE
 from cluster_cli.grammar.objects.cluster import CLUSTER
 from cluster_cli.grammar.objects.fence import FENCE
+from cluster_cli.grammar.objects.file_server import FILE_SERVER
 from cluster_cli.grammar.objects.group import GROUP
 from cluster_cli.grammar.objects.importing import IMPORT
 from cluster_cli.grammar.objects.insight import DIAGNOSE, EXPLAIN, SIMULATE, STRESS, VALIDATE, VALIDATE_TIMING
@@ -32,6 +33,7 @@ OBJECTS: Final[Mapping[str, ObjectSpec]] = {
         RESOURCE,
         FENCE,
         MIRROR,
+        FILE_SERVER,
         RESOURCE_TYPE,
         NETWORK,
         NET_INTERFACE,
@@ -50,7 +52,7 @@ OBJECTS: Final[Mapping[str, ObjectSpec]] = {
 }
 """All objects, by name."""
 
-LATER_OBJECTS: Final = ("import", "monitor", "validate", "diagnose", "stress", "log", "mirror")
+LATER_OBJECTS: Final = ("import", "monitor", "validate", "diagnose", "stress", "log", "mirror", "fileserver")
 """Objects added in later releases. An existing cluster may have one of these words as its name."""
 
 OBJECT_KEYWORDS: Final = {

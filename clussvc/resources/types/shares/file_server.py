@@ -24,6 +24,7 @@ from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares.domain import member
 from clussvc.resources.types.shares.smb_conf import problem_with_path
 from clussvc.resources.types.shares.smb_options import server as server_options
 from clussvc.resources.types.shares.smb_options.checks import missing_modules
@@ -68,12 +69,13 @@ class FileServer(ResourceType):
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Samba and its modules are installed, and that nothing listens on port 445 at all addresses."""
         found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
-        return (*(f"{reason}: {REMEDY}" for reason in found), *missing_modules(values))
+        return (*(f"{reason}: {REMEDY}" for reason in found), *missing_modules(values), *member.ready(values))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Check that a running server could start again with this state directory, and run ``testparm``."""
         problems = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        problems = problems or member.check_change(values, trial)
         return problems or server_options.check_config(values, trial)
 
     def online(self) -> None:
@@ -98,8 +100,14 @@ class FileServer(ResourceType):
         self._stop(0)
 
     def looks_alive(self) -> bool:
-        """Check that the configuration exists. The exit of the main process is detected separately."""
-        return self._server is not None and self._server.exists
+        """Check that the configuration exists. The exit of the main process is detected separately.
+
+        Problems of a domain membership become warnings.
+        """
+        server = self._server
+        if server is not None and server.member is not None:
+            server.member.check()
+        return server is not None and server.exists
 
     def is_alive(self) -> bool:
         """Check that the server replies to an SMB request."""

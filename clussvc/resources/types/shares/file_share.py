@@ -24,6 +24,9 @@ from clussvc.resources.types.base import Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import smb_conf
+from clussvc.resources.types.shares.domain import accounts
+from clussvc.resources.types.shares.domain.member import require_visible
+from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.file_server import STOP_GRACE_MS, FileServer
 from clussvc.resources.types.shares.smb_options import checks, lines
 from clussvc.resources.types.shares.smb_options.properties import SHARE_PROPERTIES, share_problems
@@ -116,6 +119,7 @@ class FileShare(ResourceType):
         super().__init__(resource)
         self._server: SmbServer | None = None
         self._owns_server = False
+        self._domain_access: accounts.DomainAccess | None = None
         self._shared_subdirectories: tuple[str, ...] = ()
         """The subdirectories that are shared."""
         self._refused: list[str] = []
@@ -130,7 +134,8 @@ class FileShare(ResourceType):
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Samba and its modules are installed, and that the users and groups of the access list exist."""
-        return (*FileServer.ready(_of_own_server(values)), *checks.missing_modules(values), *_unknown_accounts(values))
+        unknown = _unknown_accounts(values, in_domain=True)  # The share's server is not known here.
+        return (*FileServer.ready(_of_own_server(values)), *checks.missing_modules(values), *unknown)
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
@@ -140,13 +145,14 @@ class FileShare(ResourceType):
         if reason := smb_conf.problem_with_path(str(directory or "")):
             return [f"Path is {str(directory)!r}: {reason}"]
         server = next((each.properties for each in trial.providers("File Server")), {})
-        if problems := checks.conflicts_with_server(values, server):
+        state = trial.path_on_disk(str(server.get("StateFolder") or STATE_DIRECTORY.default)) if server else None
+        if problems := checks.conflicts_with_server(values, server) or accounts.check_change(values, trial, state):
             return problems
         if trial.online:
             problems = [
                 *checks.obstacles(lines.with_server(values, server), directory),
                 *missing_directory(trial, "Path", path),
-                *(f"Security: {each}" for each in _unknown_accounts(values)),
+                *(f"Security: {each}" for each in _unknown_accounts(values, in_domain=bool(server.get("Domain")))),
             ]
             if problems := problems or _name_conflict(trial, name, directory):
                 return problems
@@ -156,7 +162,7 @@ class FileShare(ResourceType):
 
     def online(self) -> None:
         """Add the share to its server. Start the server first if the share has its own."""
-        directory, unknown = self._directory(), _unknown_accounts(self._values())
+        directory, unknown = self._directory(), _unknown_accounts(self._values(), in_domain=self._in_domain())
         if not directory.is_dir() and not self._was_served():
             raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct Path")
         if reason := smb_conf.problem_with_path(str(directory)):  # The path now includes the mount point.
@@ -167,6 +173,9 @@ class FileShare(ResourceType):
         if not owns_server and not server.exists:
             raise ClusterError("no-file-server", "its File Server does not run on this node", retryable=True)
         self._check_features(server)
+        if self._in_domain():
+            require_visible(Tools(server.directory), directory)
+            self._domain_access = accounts.DomainAccess(self.resource, Tools(server.directory), server.state)
         self.resource.remember({"folder": str(server.directory), "resource": self.resource.id})
         self._server, self._owns_server = server, owns_server
         if owns_server:
@@ -175,6 +184,9 @@ class FileShare(ResourceType):
         with contextlib.suppress(OSError):  # The disk may be full.
             if (marker := self._marker()) is not None:
                 marker.touch()
+
+    def _in_domain(self) -> bool:
+        return any(each.properties.get("Domain") for each in self.resource.providers("File Server")[:1])
 
     def _check_features(self, server: SmbServer) -> None:
         values = lines.with_server(self._values(), server.options())
@@ -212,7 +224,7 @@ class FileShare(ResourceType):
         """Apply all changes online, except those of the name and the paths."""
         if needing_restart(FileShare.info.name, changed):
             return False
-        if unknown := _unknown_accounts(self._values()):
+        if unknown := _unknown_accounts(self._values(), in_domain=self._in_domain()):
             raise ClusterError("user-not-found", f"Security: {'; '.join(unknown)}")
         if self._server is not None:
             self._check_features(self._server)
@@ -233,11 +245,14 @@ class FileShare(ResourceType):
         else:
             self.resource.log_error(f"the directory {self._directory()} is gone")
             return False
-        if self._subdirectories() != self._shared_subdirectories:
+        if self._resolve_accounts(thorough=False) or self._subdirectories() != self._shared_subdirectories:
             self._publish()
         self._warn_of_unshared(server)
         self._warn_of_other_resources(server)
         return True
+
+    def _resolve_accounts(self, *, thorough: bool) -> bool:
+        return self._domain_access is not None and self._domain_access.refresh(self._values(), thorough=thorough)
 
     def _warn_of_other_resources(self, server: SmbServer) -> None:
         values = self._values()
@@ -276,6 +291,8 @@ class FileShare(ResourceType):
         """Check that the directory is readable and that the share's own server replies. A File Server checks itself."""
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # looks_alive handles these.
             os.listdir(self._directory())
+        if self._resolve_accounts(thorough=True):
+            self._publish()
         return self.looks_alive() and (not self._owns_server or smb_responds(addresses(self.resource)[0]))
 
     @classmethod
@@ -311,7 +328,8 @@ class FileShare(ResourceType):
             else:
                 sections[shown] = directory / name
         further = lines.share_lines(values, server.options(), checks.is_installed)
-        written = {name: smb_conf.section(name, str(path), values, further) for name, path in sections.items()}
+        access = values if self._domain_access is None else self._domain_access.translate(values)
+        written = {name: smb_conf.section(name, str(path), access, further) for name, path in sections.items()}
         server.set_shares(self.resource.id, written)
         self._shared_subdirectories = names
         try:
@@ -377,6 +395,11 @@ def _directories_in(directory: Path) -> Iterator[str]:
                 yield each.name
 
 
-def _unknown_accounts(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+def _unknown_accounts(values: Mapping[str, PropertyValue], *, in_domain: bool) -> tuple[str, ...]:
+    """Report the accounts that the node lacks. It does not know those of a server's domain."""
     access = smb_conf.access_of(values)
-    return missing(users=access.users, groups=access.groups)
+    users, groups = (
+        [who for who in those if not (in_domain and accounts.is_domain_account(who))]
+        for those in (access.users, access.groups)
+    )
+    return missing(users=users, groups=groups)

@@ -131,12 +131,17 @@ def access_of(values: Mapping[str, PropertyValue]) -> AccessList:
     return read_access([str(field).strip() for field in fields] if isinstance(fields, tuple) else [])
 
 
-def global_section(name: str, addresses: Sequence[str], port: int, state: str, directory: str) -> str:
-    """Return the global section of an isolated server. Data that move with the group are in ``state``."""
+def global_section(
+    name: str, addresses: Sequence[str], port: int, state: str, directory: str, role: Sequence[str] = ()
+) -> str:
+    """Return the global section of an isolated server. Data that move with the group are in ``state``.
+
+    ``role`` has the lines of a domain member.
+    """
     lines = (
         # The name is the same on every node, because Samba's accounts belong to it. NetBIOS allows 15 characters.
         f"netbios name = {re.sub('[^A-Za-z0-9-]', '', name.partition('.')[0])[:15].upper() or 'FILES'}",
-        "server role = standalone server",
+        *(role or ["server role = standalone server"]),
         f"interfaces = {' '.join(addresses)}",
         "bind interfaces only = yes",
         f"smb ports = {port}",

@@ -7,6 +7,7 @@ they share a directory on the node that is named after the address::
     smb-192.0.2.10/options      the File Server's features and Settings that are in effect
     smb-192.0.2.10/shares/ID    the shares of one resource
     smb-192.0.2.10/holders      the directory that has each share name
+    smb-192.0.2.10/domain/      the private files of a domain member (:mod:`.domain.tools`)
     smb-192.0.2.10/smb.conf     the settings and the shares, replaced atomically
 
 Data that must move with the group (passwords, the server's identity, its log) are in the *state directory* on the disk.
@@ -42,6 +43,7 @@ from clussvc.resources.types.base import Process, Resource, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import smb_names
+from clussvc.resources.types.shares.domain.member import Member, member_of
 from clussvc.resources.types.shares.smb_conf import global_section, problem_with_path
 from clussvc.resources.types.shares.smb_options.identity import keep_sid
 from clussvc.resources.types.shares.smb_options.lines import server_text
@@ -80,11 +82,18 @@ class SmbServer:
         dies.
         """
         self._process: Process | None = None
+        self.member: Member | None = None
+        """For the resource that runs a joined server: its membership."""
 
     @property
     def exists(self) -> bool:
         """Whether the server was started and has not been stopped."""
         return self.settings.exists()
+
+    @property
+    def state(self) -> Path:
+        """The state directory of a server that runs."""
+        return Path(_setting((self.directory / "global").read_text(), "state directory")).parent
 
     # --- for the resource that runs it --------------------------------------------------------------------------------
 
@@ -103,20 +112,23 @@ class SmbServer:
         state = on_disk(resource, text_property(resource, "StateFolder") or STATE_DIRECTORY.default)  # type: ignore[arg-type]
         self._make_directories(state)
         names = resource.providers("Network Name")
-        name = str(names[0].Name) if names else resource.name
-        (self.directory / "global").write_text(global_section(name, where, PORT, str(state), str(self.directory)))
+        self.member = member = None if options is None else member_of(resource, state, self.directory)
+        name = member.record.computer if member else str(names[0].Name) if names else resource.name
+        head = global_section(name, where, PORT, str(state), str(self.directory), member.smb_lines if member else ())
+        (self.directory / "global").write_text(head)
         self.set_options(options or {})
         link_from_disk(resource, state / "smb.conf", self.settings)
         keep_sid(resource, self.settings, state, _setting(self.settings.read_text(), "netbios name"))
         try:
             # smbd kills its whole process group when it exits. That is safe, because it gets a session of its own.
-            self._process = resource.start_process(
-                ["smbd", "--foreground", "--no-process-group", "-s", str(self.settings)]
-            )
+            argv = ["smbd", "--foreground", "--no-process-group", "-s", str(self.settings)]
+            self._process = member.start_smbd(argv) if member else resource.start_process(argv)
             resource.wait_until(lambda: smb_responds(where[0]), every_ms=POLL_INTERVAL_MS)
         except ClusterError:
             resource.log_error(f"the end of Samba's log, {state}/log.smbd: {_last_line(state / 'log.smbd')}")
             raise
+        if member is not None:
+            member.start_winbindd()
 
     def set_options(self, options: Values) -> None:
         """Write the features and Settings of a File Server into the configuration."""
@@ -139,6 +151,8 @@ class SmbServer:
                 os.kill(self._process.pid, signal.SIGTERM)
             # The main process stops its children faster than we could find them.
             self._process.wait(grace_ms)
+        if self.member is not None:
+            self.member.kill_winbindd()
         resource.stop_processes(grace_ms)
         self.remove()
 
@@ -187,6 +201,7 @@ class SmbServer:
         for left in self.directory.parent.glob(f".{self.directory.name}-*"):
             shutil.rmtree(left, ignore_errors=True)
         (self.directory / "holders").unlink(missing_ok=True)
+        shutil.rmtree(self.directory / "domain", ignore_errors=True)
         for name in ("shares", "lock", "cache", "ncalrpc"):
             shutil.rmtree(self.directory / name, ignore_errors=True)
             (self.directory / name).mkdir(mode=0o755)
@@ -276,13 +291,12 @@ class SmbServer:
 
     def _choose_holders(self) -> bool:
         """Decide which directory has each name, and return whether that changed. This uses the shared disk."""
-        state = Path(_setting((self.directory / "global").read_text(), "state directory")).parent
         online = {
             unquote(file.name): [(name, _setting(text, "path")) for name, text in _sections(file).items()]
             for file in sorted((self.directory / "shares").iterdir())
         }
         before = self._holders()
-        holders = smb_names.choose(state, online, before)
+        holders = smb_names.choose(self.state, online, before)
         if holders != before:
             replace_file(self.directory / "holders", json.dumps(holders).encode())
         return holders != before

@@ -1,0 +1,131 @@
+"""The API object FileServer: the jobs that manage a File Server's membership in Active Directory."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import re
+from typing import Any, Final
+
+from clussvc.admin.checks.promotion import possible_owners
+from clussvc.admin.handlers.base import Handler, Refused, query
+from clussvc.admin.roles import Role
+from clussvc.admin.views.dto import Plain
+from clussvc.groups.providers import NAME_TYPE, providers_of
+from clussvc.model import reports
+from clussvc.model.config import Resource
+from clussvc.model.reports import Report
+from clussvc.model.resources import domains
+from clussvc.model.resources.dependency_expression import format_expression
+from clussvc.model.resources.mirrors import DISK_TYPES
+from clussvc.model.resources.resource_type import ADDRESS_TYPE, complete_private
+from clussvc.model.states import ResourceState
+
+_STATUS_NOT_SUPPORTED: Final = 50
+_STATUS_INVALID_STATE: Final = 5023
+_STATUS_NODE_UNREACHABLE: Final = 5051
+_AUDITED: Final = {
+    "join": "joining a domain",
+    "leave": "leaving its domain",
+    "password": "changing its machine password",
+    "chown": "changing the owner of a directory",
+}
+_QUERIES: Final = ("check", "record", "login", "status", "id")
+
+
+class FileServerHandler(Handler):
+    """File Servers in Active Directory, for the ``cluster file-server`` commands."""
+
+    @query()
+    def describe(self, name: str | None = None) -> list[Plain]:
+        """Return all File Servers, or the one with this name or in this group, with their disks and names."""
+        config = self.config
+        servers = [each for each in config.resources.values() if each.type == domains.FILE_SERVER]
+        if name:
+            own = [each for each in servers if each.name.casefold() == name.casefold()]
+            servers = own or [each for each in servers if config.groups[each.group].name.casefold() == name.casefold()]
+            if not servers:
+                message = f"There is no File Server {name!r}, nor such a group with one. See: cluster file-server list"
+                raise Refused(Report(code="resource-not-found", status=5007, message=message))
+        return [self._described(each) for each in sorted(servers, key=lambda each: each.name)]
+
+    @query(Role.ADMINISTRATOR)
+    def start_job(self, server: str, node: str, job_id: str, name: str, arguments: str, values: str = "{}") -> Plain:
+        """Start a job on a node, once for each ``job_id``. ``values`` are properties that are not stored yet.
+
+        ``arguments`` and ``values`` are JSON objects, and are not recorded. The jobs are internal to the commands.
+        """
+        if self.config.level < 2:
+            message = "Active Directory needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
+            raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
+        try:
+            given, changed = dict(json.loads(arguments)), dict(json.loads(values))
+        except (ValueError, TypeError):
+            raise Refused(reports.bad_argument("The arguments and values of a job must be JSON objects.")) from None
+        if name not in (*_AUDITED, *_QUERIES):
+            raise Refused(reports.bad_argument("There is no such job."))
+        if name in _AUDITED:
+            self.catch_up()
+        resource, target = self.resource(server), self.node(node).name
+        if resource.type != domains.FILE_SERVER:
+            raise Refused(reports.bad_argument(f"Resource {resource.name!r} is not a File Server."))
+        found = self._described(resource)
+        if name != "check" and (found["owner"] != target or not found["disk_online"]):
+            message = (
+                f"The StateFolder of {resource.name!r} is not online on {target}. Start its disk, and repeat the "
+                f'command: cluster resource start "{found["disk"] or resource.name}"'
+            )
+            raise Refused(Report(code="not-online", status=_STATUS_INVALID_STATE, message=message))
+        complete = {**complete_private(self.type_info(resource.type), resource.private), **changed}
+        start = {"job": name, "arguments": given, "values": complete, "mount_point": found["mount_point"]}
+        state = self._ask(target, job_id, start=start)
+        if name in _AUDITED:
+            self.access.audit("domain-job", f"The File Server {resource.name!r} began {_AUDITED[name]}.", self.author)
+        return state
+
+    @query(Role.ADMINISTRATOR)
+    def job(self, node: str, job_id: str) -> Plain:
+        """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``."""
+        return self._ask(self.node(node).name, job_id)
+
+    def _ask(self, node: str, job_id: str, **more: Any) -> Plain:
+        if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
+            raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
+        answer = self.access.inquire({"topic": domains.DOMAIN_JOB_TOPIC, "id": job_id, **more}, [node])[node]
+        if "silent" in answer:
+            message = f"{node} did not answer: {answer['silent']}. Repeat the command when the node is up."
+            raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
+        return dict(answer["state"])
+
+    def _described(self, server: Resource) -> Plain:
+        config, group = self.config, self.config.groups[server.group]
+        providers = providers_of(config, server, group.owned or self.access.node_id())
+        disk = next((each for each in providers if each.type in DISK_TYPES), None)
+        addresses = [each.name for each in providers if ADDRESS_TYPE in (each.type, each.stands_for)]
+        names = []
+        for each in config.resources.values():
+            if each.group == group.id and each.type == NAME_TYPE:
+                needs = [one.name for one in providers_of(config, each, self.access.node_id())]
+                own = {key: each.private.get(key) for key in ("Name", "DnsSuffix", "Keytab", "SecureUpdates")}
+                if {*needs} & {*addresses}:
+                    names.append({"name": each.name, "state": each.state.value, "needs": needs, **own})
+        point = str(disk.private.get("MountPoint", "")) if disk else ""
+        state = complete_private(self.type_info(server.type), server.private)["StateFolder"]
+        sets = [[config.resources[one].name for one in each] for each in server.alternatives]
+        return {
+            "name": server.name,
+            "group": group.name,
+            "state": server.state.value,
+            "owner": "" if group.owned is None else config.node_name(group.owned),
+            "nodes": {config.node_name(each): config.nodes[each].up for each in possible_owners(config, server)},
+            "disk": disk.name if disk else "",
+            "disk_online": disk is None or self.resource(disk.name).state is ResourceState.ONLINE,
+            "mount_point": point,
+            "keytab": posixpath.normpath(posixpath.join(point, str(state), domains.KEYTAB)),
+            "alternatives": format_expression(sets) if all({*each} <= {*addresses} for each in sets) else "",
+            "addresses": addresses,
+            "network_names": names,
+            "values": {
+                each.name: server.private[each.name] for each in domains.PROPERTIES if each.name in server.private
+            },
+        }

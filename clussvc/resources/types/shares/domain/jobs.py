@@ -1,0 +1,237 @@
+"""The jobs behind ``cluster file-server``. Each runs in its own process, on the node that has the server's disk."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.linux.files import locked_directory
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources import domains
+from clussvc.resources.types.shares.domain import joining, keytab, membership
+from clussvc.resources.types.shares.domain.controllers import find_controller
+from clussvc.resources.types.shares.domain.membership import Membership
+from clussvc.resources.types.shares.domain.supervisor import check_trust, rejected
+from clussvc.resources.types.shares.domain.tools import Tools, last_line, missing_packages, temporary_tools
+from clussvc.resources.types.shares.smb_conf import problem_with_path
+from clussvc.resources.types.shares.smb_server import SOCKET_PATH_MAX
+
+Result = dict[str, Any]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Server:
+    """The File Server on which a job works."""
+
+    values: Mapping[str, PropertyValue]
+    mount_point: str
+    """Empty if the server depends on no disk."""
+
+    @property
+    def state(self) -> Path:
+        """The StateFolder."""
+        return Path(os.path.normpath(os.path.join(self.mount_point, str(self.values["StateFolder"]))))
+
+    @property
+    def settings(self) -> domains.DomainSettings:
+        """The properties that concern the domain."""
+        return domains.settings_of(self.values)
+
+    def member(self) -> Membership:
+        """Return the membership. Raises ClusterError(``not-joined``)."""
+        record = membership.load(self.state)
+        if record is None or not record.joined:
+            raise ClusterError("not-joined", "the server has not joined a domain: run 'cluster file-server join'")
+        return record
+
+    def running_tools(self) -> Tools:
+        """Return the tools that use the server's winbindd. Raises ClusterError."""
+        self.member()
+        tools = Tools((self.state / "smb.conf").resolve().parent)
+        if not tools.private.exists():
+            raise ClusterError("not-online", "the server does not run as a domain member: start or restart it")
+        return tools
+
+
+def run_job(request: Mapping[str, Any]) -> Result:
+    """Run the ``job`` of a request with its ``arguments``. Raises ClusterError or OSError."""
+    values = {name: tuple(each) if isinstance(each, list) else each for name, each in request["values"].items()}
+    server = Server(values=values, mount_point=request["mount_point"])
+    if request["job"] == "check":
+        return {"problems": missing_packages()}
+    if not server.state.is_absolute():
+        raise ClusterError("no-provider", "the server depends on no disk: add that dependency, or set StateFolder")
+    if server.mount_point:
+        # A process in the directory is killed when the disk is released, so the job cannot outlast the ownership.
+        os.chdir(server.mount_point)
+        if not os.path.ismount("."):
+            raise ClusterError("not-online", f"{server.mount_point} is not mounted: start the disk, and repeat this")
+    return JOBS[request["job"]](server, **request["arguments"])
+
+
+@contextlib.contextmanager
+def _exclusively(state: Path) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        (state / "jobs").mkdir(0o700, exist_ok=True)
+        try:
+            stack.enter_context(locked_directory(state / "jobs", fcntl.LOCK_EX | fcntl.LOCK_NB))
+        except BlockingIOError:
+            raise ClusterError("job-running", "another command is changing the membership: repeat this later") from None
+        yield
+
+
+def _join(server: Server, user: str, password: str, unit: str, reuse_account: bool, remap_ids: bool) -> Result:
+    state, wanted = server.state, server.settings
+    if problems := [*domains.problems(server.values), *missing_packages()]:
+        raise ClusterError("bad-property", "; ".join(problems))
+    if len(os.fsencode(f"{state}/state/winbindd_privileged/pipe")) > SOCKET_PATH_MAX or problem_with_path(str(state)):
+        raise ClusterError(
+            "bad-state-folder", f"Samba cannot create its sockets in {state}: choose a shorter, plain path"
+        )
+    for directory in (state, state / "private", state / "state"):
+        directory.mkdir(0o700, exist_ok=True)
+    with _exclusively(state):
+        plan = joining.planned(state, wanted, remap_ids=remap_ids)
+        with joining.connect(state, plan, wanted.controllers, writable=True) as connection:
+            if problems := list(membership.overriding_settings(server.values, connection.member.workgroup)):
+                raise ClusterError("bad-property", "; ".join(problems))
+            by, before = joining.Administrator(user=user, password=password), membership.load(state)
+            connection.member.write_krb5_conf(state, wanted.controllers)
+            notes = joining.join(connection, state, by, unit=unit, reuse_account=reuse_account)
+    return {
+        **_described(connection.member),
+        "controller": connection.controller.name,
+        "controller_address": connection.controller.address,
+        "keytab": str(state / domains.KEYTAB),
+        "unchanged": before == connection.member and any("keeps it" in each for each in notes),
+        "notes": notes,
+    }
+
+
+def _check_login(server: Server, user: str, password: str) -> Result:
+    with joining.connect(server.state, server.member(), server.settings.controllers, writable=True) as connection:
+        return {"account": connection.find_account(joining.Administrator(user=user, password=password))}
+
+
+def _leave(server: Server, user: str, password: str) -> Result:
+    record = membership.load(server.state)
+    if record is None or not record.joined:
+        return {"notes": []}
+    note = f"The computer account {record.computer}$ stays in {record.domain}; delete it there."
+    with _exclusively(server.state):
+        if user:
+            with joining.connect(server.state, record, server.settings.controllers, writable=True) as connection:
+                note = joining.delete_account(connection, joining.Administrator(user=user, password=password))
+        joining.forget(server.state, record)
+    return {"notes": [note] if note else []}
+
+
+def _described(member: Membership) -> Result:
+    return {
+        "domain": member.domain,
+        "workgroup": member.workgroup,
+        "computer_name": member.computer,
+        "host_name": member.host_name,
+        "id_mapping": member.mapping.backend,
+        "id_range": member.mapping.ids,
+        "other_id_range": member.mapping.other_ids,
+    }
+
+
+def _record(server: Server) -> Result:
+    record = membership.load(server.state)
+    return {**_described(record), "joined": record.joined} if record else {"joined": False}
+
+
+def _status(server: Server) -> Result:
+    member, controllers = server.member(), server.settings.controllers
+    result = {**_described(member), "controller": "", "password_changed": "", "problem": "", "code": ""}
+    try:
+        with temporary_tools(server.state, member, controllers) as tools:
+            result["password_changed"] = keytab.read_secrets(tools).changed_at
+        with joining.connect(server.state, member, controllers, writable=False) as connection:
+            result["controller"] = connection.controller.name
+            if not connection.is_trusted():
+                raise rejected(member, connection.controller)
+    except ClusterError as error:
+        result |= {"problem": error.message, "code": error.code}
+    return result
+
+
+def _change_password(server: Server) -> Result:
+    tools, member = server.running_tools(), server.member()
+    with _exclusively(server.state):
+        controller = find_controller(tools, member.domain, server.settings.controllers, writable=True)
+        check_trust(tools, member, controller)
+        before = keytab.read_secrets(tools)
+        done = tools.run("wbinfo", "--change-secret", timeout_s=joining.JOIN_TIMEOUT_S)
+        after = keytab.refresh(tools, server.state, member, controller=controller.name)
+    if done.status or after.changes == before.changes:
+        raise ClusterError(
+            "change-failed",
+            f"the machine password was not changed ({last_line(done.output)}): check the domain's policy",
+        )
+    return {"password_changed": after.changed_at}
+
+
+def _identify(server: Server, account: str) -> Result:
+    tools, member = server.running_tools(), server.member()
+    name = account.removeprefix("@")
+    name = name if "\\" in name else f"{member.workgroup}\\{name}"
+    found = re.match(r"(S-1-[\d-]+) (\w+)", tools.run("wbinfo", f"--name-to-sid={name}").output)
+    if found is None:
+        check_trust(tools, member, find_controller(tools, member.domain, server.settings.controllers))
+        raise ClusterError("user-not-found", f"the domain has no account {name}: write {member.workgroup}\\NAME")
+    is_user = found[2] in ("SID_USER", "SID_COMPUTER")
+    number = tools.run("wbinfo", f"--sid-to-{'uid' if is_user else 'gid'}={found[1]}").output
+    if not number.isdecimal():
+        attribute = f"give it a {'uidNumber' if is_user else 'gidNumber'} in that range"
+        remedy = attribute if member.mapping.backend == "ad" else "raise the end of IdRange, and restart the server"
+        raise ClusterError("no-unix-id", f"{name} has no Unix ID in the range {member.mapping.ids}: {remedy}")
+    return {"account": name, "kind": "user" if is_user else "group", "sid": found[1], "id": int(number)}
+
+
+def _chown(server: Server, account: str, directory: str, mode: int | None, create: bool) -> Result:
+    found, root = _identify(server, account), Path(server.mount_point or "/")
+    path = Path(os.path.normpath(root / directory))
+    if not server.mount_point or not path.is_relative_to(root) or path.is_relative_to(server.state):
+        raise ClusterError("bad-argument", f"{path} is not a directory for data on the server's disk: choose one there")
+    with contextlib.ExitStack() as stack:
+        handle = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
+        stack.callback(os.close, handle)
+        try:
+            for name in path.relative_to(root).parts:
+                if create:
+                    with contextlib.suppress(FileExistsError):
+                        os.mkdir(name, 0o755, dir_fd=handle)
+                # Users can make symbolic links, which could lead anywhere on the node.
+                handle = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=handle)
+                stack.callback(os.close, handle)
+        except FileNotFoundError:
+            raise ClusterError("folder-not-found", f"there is no directory {path}: add --create") from None
+        except NotADirectoryError:
+            raise ClusterError("bad-argument", f"{path} leads through a file or a link: give a directory") from None
+        os.fchown(handle, *((found["id"], -1) if found["kind"] == "user" else (-1, found["id"])))
+        if mode is not None:
+            os.fchmod(handle, mode)
+        os.fsync(handle)
+    return {**found, "directory": str(path)}
+
+
+JOBS: Final[Mapping[str, Callable[..., Result]]] = {
+    "record": _record,
+    "join": _join,
+    "login": _check_login,
+    "leave": _leave,
+    "status": _status,
+    "password": _change_password,
+    "id": _identify,
+    "chown": _chown,
+}

@@ -1,0 +1,195 @@
+"""The domain membership of a running File Server, as its resource starts and checks it.
+
+Nothing here waits for a domain controller, and no problem of the domain makes the resource fail: it would be the same
+on every other node.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shlex
+import signal
+import socket
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.domains import PROPERTIES, settings_of
+from clussvc.resources.types.base import Process, Resource
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.shares.domain import membership, namespace, supervisor
+from clussvc.resources.types.shares.domain.membership import Membership
+from clussvc.resources.types.shares.domain.tools import Tools, missing_packages
+
+WINBIND_WAIT_MS: Final = 5_000
+"""How long a start waits for winbindd to listen. After that the server goes online without it."""
+REPAIR_TIMEOUT_MS: Final = 3_000
+SMBD_PID: Final = "smbd.pid"
+
+
+def ready(values: Mapping[str, PropertyValue]) -> Sequence[str]:
+    """Return what this node lacks for a server with these properties."""
+    return missing_packages() if values.get("Domain") else ()
+
+
+def check_change(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]:
+    """Return the conflicts of the properties with the membership on the disk, if that is mounted."""
+    relevant = {"settings", "statefolder", *(each.name.casefold() for each in PROPERTIES)}
+    if trial.changed and not relevant & {*map(str.casefold, trial.changed)}:
+        return []
+    state = trial.path_on_disk(str(values["StateFolder"]))
+    record, wanted = membership.load(state) if state else None, settings_of(values)
+    if record is None or not record.joined:
+        return list(membership.overriding_settings(values, "*")) if wanted.domain else []
+    if not wanted.domain:
+        return [
+            f"Domain is not set, but the server is joined as {record.host_name}: set it to {record.domain}, or run "
+            "'cluster file-server leave'"
+        ]
+    return [*membership.conflicts(record, wanted), *membership.overriding_settings(values, record.workgroup)]
+
+
+def member_of(resource: Resource, state: Path, directory: Path) -> Member | None:
+    """Return the membership of a server that is starting, or None if it runs standalone. Raises ClusterError."""
+    wanted = settings_of({name: resource.properties[name] for name in resource.properties})
+    record = membership.load(state)
+    if record is None or not record.joined:
+        if wanted.domain:
+            join = shlex.join(["cluster", "file-server", "join", resource.name, "--user", "Administrator"])
+            resource.raise_warning(
+                "membership",
+                f"the server has not joined {wanted.domain} with the StateFolder {state}, so only local accounts can "
+                f"log in: run {join}, with --reuse-account if its computer account exists",
+            )
+        return None
+    if not wanted.domain:
+        text = f"the server runs standalone although it is joined as {record.host_name}: set Domain={record.domain}"
+        resource.raise_warning("membership", f"{text}, or run 'cluster file-server leave'")
+        return None
+    if lacking := missing_packages():
+        raise ClusterError("not-ready", lacking[0])
+    if conflicts := list(membership.conflicts(record, wanted)):
+        resource.raise_warning("membership", f"{conflicts[0]}. The server keeps the settings of its join")
+    elif wanted.mapping != record.mapping:
+        record = replace(record, mapping=wanted.mapping)
+        with contextlib.suppress(ClusterError):  # The disk may be full.
+            record.save(state)
+    return Member(resource, record, state, Tools(directory), wanted.controllers)
+
+
+class Member:
+    """A joined server on this node."""
+
+    def __init__(
+        self, resource: Resource, record: Membership, state: Path, tools: Tools, controllers: Sequence[str]
+    ) -> None:
+        self._resource, self._state, self._controllers = resource, state, controllers
+        self.record, self.tools = record, tools
+        self.smb_lines = record.smb_lines(controllers)
+        self._smbd: Process | None = None
+        self._supervisor: Process | None = None
+
+    def start_smbd(self, argv: Sequence[str]) -> Process:
+        """Start smbd in the server's namespace. It starts before winbindd, so that it cannot wait for the domain."""
+        self.tools.prepare(self.record, self._controllers)
+        try:
+            self.record.write_krb5_conf(self._state, self._controllers)
+        except ClusterError as error:
+            self._resource.log_warning(error.message)
+        self._smbd = self._resource.start_process(self.tools.command(*argv), environment=self.tools.environment)
+        return self._smbd
+
+    def start_winbindd(self) -> None:
+        """Start the supervisor, and give winbindd a moment to listen."""
+        require_visible(self.tools, self._state)
+        self._start_supervisor()
+        try:
+            self._resource.wait_until(self._winbindd_listens, limit_ms=WINBIND_WAIT_MS, every_ms=20)
+        except ClusterError as error:
+            if error.code != "not-in-time":
+                raise
+            self._resource.log_warning("winbindd does not listen yet; the server goes online without it")
+
+    def check(self) -> None:
+        """Restart the supervisor if it has died, repair the namespaces, and report the supervisor's findings."""
+        if self._supervisor is None or self._smbd is None:
+            return
+        if self._supervisor.ended is not None:
+            self._resource.log_warning(f"winbindd is restarted, because {self._supervisor.describe_end()}")
+            self.kill_winbindd()
+            self._start_supervisor()
+        elif self._winbindd_listens():  # Before that, the supervisor may not have entered its namespace.
+            self._repair([self._smbd.pid, self._supervisor.pid])
+        findings = read_findings(self.tools)
+        for subject in supervisor.SUBJECTS:
+            if findings.get(subject):
+                self._resource.raise_warning(subject, findings[subject])
+            else:
+                self._resource.clear_warning(subject)
+
+    def kill_winbindd(self) -> None:
+        """Kill the supervisor and winbindd. Samba changes the secrets and the ID mapping in transactions."""
+        if self._supervisor is not None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._supervisor.pid, signal.SIGKILL)
+
+    def _start_supervisor(self) -> None:
+        argv = [sys.executable, "-m", supervisor.__name__, str(self.tools.directory), str(self._state)]
+        self._supervisor = self._resource.start_process(
+            self.tools.command(*argv, *self._controllers), environment=self.tools.environment, essential=False
+        )
+
+    def _winbindd_listens(self) -> bool:
+        with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
+            # The full path may be too long for a socket address.
+            directory = os.open(self.tools.private / "winbindd", os.O_PATH)
+            stack.callback(os.close, directory)
+            connection = stack.enter_context(socket.socket(socket.AF_UNIX))
+            connection.setblocking(False)
+            connection.connect(f"/proc/self/fd/{directory}/pipe")
+            return True
+        return False
+
+    def _repair(self, pids: Sequence[int]) -> None:
+        if damaged := [str(pid) for pid in pids if not namespace.is_intact(str(self.tools.private), pid)]:
+            try:
+                argv = namespace.command(self.tools.private, "repair", *damaged)
+                problem = self._resource.run(argv, limit_ms=REPAIR_TIMEOUT_MS).output
+            except ClusterError as error:
+                problem = error.message
+            if problem:
+                self._resource.raise_warning("namespace", f"{problem.strip()}: restart the resource")
+                return
+        self._resource.clear_warning("namespace")
+
+
+def read_findings(tools: Tools) -> dict[str, str]:
+    """Return the supervisor's last finding on each subject that it has checked. An empty one means that all is well."""
+    with contextlib.suppress(OSError, ValueError):
+        return dict(json.loads((tools.private / supervisor.FINDINGS).read_bytes()))
+    return {}
+
+
+def require_visible(tools: Tools, path: Path) -> None:
+    """Raise ClusterError if a joined server's smbd would not see the same directory as the node at this path."""
+    if not tools.private.exists():
+        return
+    try:
+        root = f"/proc/{int((tools.directory / SMBD_PID).read_text())}/root"
+        own, _ = path.stat(), os.stat(root)
+    except (OSError, ValueError):
+        return  # Other checks report a missing directory or server.
+    with contextlib.suppress(OSError):
+        if os.path.samestat(own, os.stat(f"{root}{path.resolve()}")):
+            return
+    raise ClusterError(
+        "not-ready",
+        f"the joined server cannot see {path}, because a mount above it is private: run 'mount --make-rshared /' on "
+        "this node, and restart the File Server",
+    )

@@ -1,0 +1,1 @@
+"""``cluster fileserver``: File Servers in Active Directory."""
