@@ -55,7 +55,8 @@ def send(
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 0)  # It gets copies of incoming segments.
         raw.bind((str(address), 0, *scope))  # The kernel uses the scope only for link-local addresses.
         for connection in connections:
-            peer = socket.inet_ntop(family, connection[4:])
+            # Importing PySyncObj replaces socket.inet_ntop by a function that works only on Windows.
+            peer = socket.inet_ntoa(connection[4:]) if address.version == 4 else connection[4:].hex(":", 2)
             for flags in kinds:
                 try:
                     raw.sendto(segment(source, connection, flags), (peer, 0, *scope))

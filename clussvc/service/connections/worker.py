@@ -127,9 +127,11 @@ class ConnectionResetter:
         while not self._stopped.is_set():
             try:
                 timeout_s = self._step()
-            except Exception:
+            except Exception as error:
                 # An exception that ended this thread would end the service too.
                 log.exception("connections.failed")
+                for each in self._watched.values():
+                    _set_problem(each, "defect", f"it has failed unexpectedly ({error!r}); see the service log")
                 self._stopped.wait(FAILURE_PAUSE_S)
                 continue
             if self._wake.wait(timeout_s):

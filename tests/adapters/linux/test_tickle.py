@@ -8,6 +8,7 @@ import struct
 import subprocess
 from ipaddress import ip_address
 
+import pysyncobj  # noqa: F401 -- it changes the module socket, as it does in the service
 import pytest
 
 from clussvc.linux.net import tcp_sockets, tickle
