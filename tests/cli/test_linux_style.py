@@ -139,6 +139,18 @@ NEED_MORE = {
     ),
     "mirror verify G --repair": "mirror G /verify /repair",
     "mirror replace G N /dev/sdc": "mirror G /replace /node:N /disk:/dev/sdc",
+    "file-server list --all": ". fileserver",
+    "file-server status S": "fileserver S",
+    "file-server join S --domain d.e --user U --password-file p --name N --ou O --controller a --controller b": (
+        "fileserver S /join /domain:d.e /user:U /passwordfile:p /name:N /ou:O /controller:a,b"
+    ),
+    "file-server join S --id-mapping ad --id-range 1-2 --other-id-range 3-4 --reuse-account --remap-ids --no-dns": (
+        "fileserver S /join /idmapping:ad /idrange:1-2 /otheridrange:3-4 /reuseaccount /remapids /nodns"
+    ),
+    "file-server leave S --keep-account": "fileserver S /leave /keepaccount",
+    "file-server change-password S": "fileserver S /changepassword",
+    "file-server id S anna": "fileserver S /id:anna",
+    "file-server chown S anna d --mode 700 --create": "fileserver S /chown:anna /directory:d /mode:700 /create",
     "quorum set disk --path /dev/q --max-log-size 4MiB": "/quorum:disk /path:/dev/q /maxlogsize:4096",
     "quorum set --disk-lease 2s": "/quorum /hold:2000",
     "quorum set-witness /mnt/w --force": "/quorum /witness:/mnt/w /force",
