@@ -1,5 +1,8 @@
 """Fixtures for NFS tests: the monitor of ``site`` with a private /etc, and the addresses of some clients."""
 
+import subprocess
+from contextlib import contextmanager
+
 import pytest
 
 from clussvc.model.monitor_messages import WarningChanged
@@ -36,6 +39,15 @@ def share(site, **values):
         (site.disk / name / "file").chmod(0o666)
     given = {"ShareName": "data", "Path": "data", "GracePeriod": 0, "Versions": ("3", "4"), **values}
     return site.resource("NFS Share", **given)
+
+
+@contextmanager
+def running(site, *words):
+    with subprocess.Popen([*site.inside, *words]) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
 
 
 def pid_of(site):

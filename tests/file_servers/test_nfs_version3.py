@@ -2,9 +2,7 @@
 
 import shutil
 import socket
-import subprocess
 import sys
-from contextlib import contextmanager
 
 import pytest
 
@@ -12,7 +10,7 @@ from clussvc.resources.types.shares.nfs import rpc
 from tests.adapters.resources.types.conftest import FIRST, SECOND, needs
 from tests.adapters.resources.types.shares.test_nfs_exports import change
 from tests.file_servers.nfs_site import *  # noqa: F403
-from tests.file_servers.nfs_site import ANNA, OTTO, client, pid_of, real, share, warnings
+from tests.file_servers.nfs_site import ANNA, OTTO, client, pid_of, real, running, share, warnings
 from tests.lab.nfs_client import DENIED, GRACE, GRANTED, receive_notification, socket_in
 from tests.waiting import wait_until
 
@@ -33,15 +31,6 @@ os.execvpe("rpcbind", ["rpcbind", "-f"], os.environ | {"LISTEN_PID": str(os.getp
 
 def read(site, path, at=FIRST):
     return site.run("nfs-cat", f"nfs://{at}{path}/file?version=3", check=False)
-
-
-@contextmanager
-def running(site, *words):
-    with subprocess.Popen([*site.inside, *words]) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 def test_servers_on_one_node_do_not_disturb_each_other(site):

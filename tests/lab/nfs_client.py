@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import itertools
+import os
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -16,7 +17,8 @@ TIMEOUT_S = 60
 OK, NOT_FOUND, ACCESS, READ_ONLY = 0, 2, 13, 30
 GRANTED, DENIED, NO_LOCKS, BLOCKED, GRACE = range(5)
 ATTRIBUTE_WORDS = 21
-_xids = itertools.count(1)
+_xids = itertools.count(os.getpid() << 9)
+"""Differs between processes, because the server remembers replies, and new files are named after it."""
 
 
 class RefusedError(Exception):
@@ -46,7 +48,7 @@ class Client:
 
     def call(self, port, program, version, procedure, arguments=b""):
         xid = next(_xids)
-        header = encode(xid, 0, 2, program, version, procedure, rpc.AUTH_SYS, self.credentials, 0, b"")
+        header = self.authenticated(encode(xid, 0, 2, program, version, procedure), program)
         with socket_in(self.pid, self.source) as connection, connection.makefile("rb") as replies:
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.bind((self.source, 200 + xid % 400 if self.reserved else 0))
@@ -57,6 +59,9 @@ class Client:
             return rpc.results(xid, reply)
         except ValueError:
             raise RefusedError(None) from None
+
+    def authenticated(self, header, program):
+        return header + encode(rpc.AUTH_SYS, self.credentials, 0, b"")
 
     def _checked(self, *call):
         reader = self.call(*call)

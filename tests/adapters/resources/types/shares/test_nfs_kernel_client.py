@@ -1,11 +1,11 @@
-"""NFS Share with the kernel's client: version 3 locks and Kerberos across a move. Run by ``script/test-kernels``."""
+"""The kernel's NFS client: version 3 locks, Kerberos and host names. Run by ``script/test-kernels``."""
 
 from __future__ import annotations
 
 import subprocess
 import sys
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 
@@ -200,9 +200,32 @@ def test_kerberos_users_are_the_same_before_and_after_a_move(machines):
         write("first")
         assert [owner_of_new_file(2001, point) for point in points] == ["2001:2000"] * 3
         assert owner_of_new_file(2009, "/srv/mnt-p") == "4294967294:4294967294"
+        must(machines.owner, "touch /srv/fs/data/seen; chown 2001:2002 /srv/fs/data/seen")
+        assert client.run(*as_user(2001, ("stat", "-c", "%u:%g", "/srv/mnt-p/seen"))).stdout.strip() == "2001:2002"
         must(client, "kill $(cat /srv/kdc.pid)")
         machines.move(share, TerminateResource)
         write("second")
         assert machines.is_locked("file")
         assert [owner_of_new_file(2001, point) for point in points] == ["2001:2000"] * 3
         assert not client.run(*as_user(2001, ("touch", "/srv/mnt-p/staff/by-group"))).returncode
+
+
+def test_the_kernel_server_follows_host_names(machines):
+    def owner_of_new_file():
+        done = machines.client.run("sh", "-c", "stat -c %u:%g $(mktemp -p /srv/mnt)")
+        return "read" if "Read-only" in done.stderr else done.stdout.strip()
+
+    def name_client(address):
+        must(server, f"echo {address} client.lab.test >/etc/hosts")
+
+    server = machines.lab[1]
+    clients = "*(ro,all_squash,anonuid=7,anongid=8) @nobody(rw) *.other.test(rw) client.lab.test(rw,all_squash,anonuid=7,anongid=8)"
+    share = replace(
+        share_of("Kernel NFS Share", Path="data", Clients=clients, ManageGroups=1), is_alive_interval_ms=5_000
+    )
+    name_client(machines.client.network_addresses[0])
+    machines.start(server, share)
+    mount(machines, f"{VIP}:/", "/srv/mnt", "vers=4.2,noac")
+    assert owner_of_new_file() == "7:8"
+    name_client("10.77.0.99")
+    wait_until(lambda: owner_of_new_file() == "read", "the rights follow the name", limit_s=180)
