@@ -38,7 +38,7 @@ class KerberosClient(Client):
     """Authenticates its NFS requests with Kerberos."""
 
     def __init__(self, server, host):
-        super().__init__("self", server, "0.0.0.0")  # noqa: S104 -- the source address is the system's choice
+        super().__init__("self", server, "0.0.0.0")
         self._context, self._handle, self._sequence = ctypes.c_void_p(), b"", itertools.count(1)
         name, token = ctypes.c_void_p(), Buffer()
         host_based = ctypes.c_void_p.in_dll(GSS, "GSS_C_NT_HOSTBASED_SERVICE")

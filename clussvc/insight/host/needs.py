@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import ipaddress
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import product
 
 from clussvc.groups.providers import mount_point_of
 from clussvc.insight.host.facts import Needs, Port, ServerFile
@@ -55,6 +56,8 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
             addresses = node.addresses[:1] if each.type == "PostgreSQL Copy" else floating.get(each.group, ())
             if server or each.type == "Container":
                 ports += (Port(protocol="tcp", number=number, purpose=each.name, address=one) for one in addresses)
+        if each.type == "NFS Share":
+            ports += _nfs_version3_ports(each.name, values, floating.get(each.group, ()))
     return Needs(
         ports=tuple(ports),
         floating=tuple(address for addresses in floating.values() for address in addresses),
@@ -64,6 +67,15 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
         watchdog=watchdog,
         fenced=self_fence or bool(fence_levels(config, node.id)),
     )
+
+
+def _nfs_version3_ports(name: str, values: Mapping[str, object], addresses: Iterable[str]) -> Iterator[Port]:
+    versions = values.get("Versions")
+    if isinstance(versions, tuple) and "3" in versions:
+        numbers = [111, 20_048, *([4045] if values.get("GracePeriod") and values.get("Version3Locks", 1) else [])]
+        for address, number in product(addresses, numbers):
+            yield Port(protocol="tcp", number=number, purpose=name, address=address)
+            yield Port(protocol="udp", number=number, purpose=name, address=address)
 
 
 def _cluster_ports(config: Config, node: Node) -> Iterator[Port]:

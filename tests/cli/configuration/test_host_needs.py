@@ -41,3 +41,19 @@ def test_the_directories_of_a_share_are_resolved_against_its_disk(tmp_path):
     needs = node_needs(config, next(iter(config.nodes.values())), admin_port=0, watchdog="", self_fence=False)
 
     assert [(each.server, each.path) for each in needs.files] == [("Samba", "/srv/g/.samba"), ("Samba", "/srv/g/data")]
+
+
+def test_nfs_version_3_needs_its_fixed_ports(tmp_path):
+    access, socket = FakeAccess(), tmp_path / "admin.sock"
+    with AdminServer(access, str(socket)):
+        for line in (
+            "group G /create /template:virtual-server address=10.77.0.9/24 disk=/dev/disk/by-id/wwn-7",
+            "res N /create /group:G '/type:NFS Share' /priv ShareName=a Path=a Versions=3,4 'ShareAccess=a *(rw,sync)'",
+        ):
+            done = run_cli(socket, shlex.split(line))
+            assert done.returncode == 0, done.stdout + done.stderr
+    config = access.config()
+
+    needs = node_needs(config, next(iter(config.nodes.values())), admin_port=0, watchdog="", self_fence=False)
+
+    assert {each.number for each in needs.ports if each.purpose == "N"} == {111, 2049, 4045, 20_048}

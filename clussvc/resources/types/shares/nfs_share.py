@@ -38,7 +38,8 @@ from clussvc.resources.type_info import ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.shares.nfs import kerberos, version3
+from clussvc.resources.types.shares.domain.tools import Tools
+from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, version3
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import nfs_responds, server_name
 from clussvc.resources.types.shares.nfs.export_ids import Export, ExportIds
@@ -94,6 +95,7 @@ class NFSShare(ResourceType):
         """The table of ids, while a full disk keeps it from being saved."""
         self._suspended_ms = 0
         self._names = ClientNames()
+        self._domain: Tools | None = None
         self._realms: tuple[str, ...] = ()
         """The Kerberos realms whose users the running server maps."""
 
@@ -153,6 +155,9 @@ class NFSShare(ResourceType):
         argv = [PROGRAM, "-F", "-L", "STDERR", "-f", str(settings), "-p", str(settings.with_name("pid"))]
         if ":" not in where and not _maps_to_ipv6(where):
             argv = [*WITHOUT_IPV6, *argv]
+        self._domain = domain_accounts.joined_server(self.resource)
+        if self._domain is not None:
+            argv = self._domain.command(*argv)
         environment = WITHOUT_BUS | self._prepare_kerberos()
         if properties.version3:
             environment |= version3.start(self.resource, properties, where, self._state())
@@ -212,6 +217,8 @@ class NFSShare(ResourceType):
             with contextlib.suppress(ClusterError):
                 self._unsaved.save()
                 self._unsaved = None
+        if self._domain is not None and self._server is not None:
+            domain_accounts.keep_connected(self.resource, self._domain, self._server.pid)
         if self._properties().version3_locks:
             version3.report_late_clients(self.resource)
         return True
@@ -247,7 +254,7 @@ class NFSShare(ResourceType):
         self._realms = ()
         with contextlib.suppress(ValueError):  # The health check reports it.
             self._realms = kerberos.service_realms(keytab) if keytab else ()
-        mapping = kerberos.idmap_configuration(self._properties().idmap_domain, self._realms)
+        mapping = kerberos.idmap_configuration(self._properties().idmap_domain, self._realms, joined=bool(self._domain))
         write_atomically(directory / IDMAP_FILE, mapping.encode(), mode=0o600)
         return kerberos.prepare(keytab, directory) if keytab else {}
 
@@ -258,7 +265,7 @@ class NFSShare(ResourceType):
         except ValueError as error:
             self.resource.raise_warning("keytab", f"Kerberos clients are refused: {error}")
             return
-        if added:
+        if added and self._domain is None:
             self.resource.raise_warning(
                 "keytab", f"users of the realm {min(added)} are anonymous, because its key is new: restart the resource"
             )

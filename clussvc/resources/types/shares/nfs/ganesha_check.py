@@ -30,7 +30,9 @@ IN_EMPTY_NETWORK: Final = (
     # Ganesha cannot parse an IPv4 address on a machine that has none.
     *('ip link set lo up; ip address add 192.0.2.2/32 dev lo; exec "$@"', "sh"),
 )
-_SUMMARIES: Final = re.compile(r"errors (found|in) block|Errors processing|errors while processing|is NULL", re.IGNORECASE)
+_SUMMARIES: Final = re.compile(
+    r"errors (found|in) block|Errors processing|errors while processing|is NULL", re.IGNORECASE
+)
 
 
 def check_settings(trial: Trial, properties: ServerProperties) -> list[str]:

@@ -48,10 +48,12 @@ def prepare(keytab: Path, run_directory: Path) -> dict[str, str]:
     return {"KRB5RCACHEDIR": str(run_directory), "KRB5_CONFIG": f"{own}:{shared}"}
 
 
-def idmap_configuration(domain: str, realms: Sequence[str]) -> str:
+def idmap_configuration(domain: str, realms: Sequence[str], *, joined: bool) -> str:
     """Return an idmapd.conf. The node's own would take the domain and the realm from the node's name."""
     lines = ["[General]", f"Domain = {domain or (realms[0].lower() if realms else 'localdomain')}"]
-    lines += [f"Local-Realms = {','.join(realms)}"] if realms else []
+    # A domain user must not become the node's user of that name. Ganesha asks winbindd about other realms' users.
+    local = () if joined else realms
+    lines.append(f"Local-Realms = {','.join(local) or 'NONE.INVALID'}")
     return "\n".join([*lines, "[Translation]", "Method = nsswitch", ""])
 
 

@@ -10,7 +10,7 @@ import pytest
 from clussvc.model.monitor_messages import OpenResource, ResourceLogged
 from clussvc.resources.types.shares.nfs.export_ids import ExportIds
 from clussvc.resources.types.shares.nfs.ganesha_check import last_error
-from tests.adapters.resources.types.conftest import FIRST, SECOND, needs
+from tests.adapters.resources.types.conftest import FIRST, SECOND, needs, rejected
 from tests.waiting import wait_until
 
 real = needs(nfs_cat="libnfs-utils", **{"ganesha.nfsd": "nfs-ganesha-vfs"})
@@ -149,3 +149,12 @@ def test_ids_of_the_previous_release_are_kept(tmp_path, upgraded):
 def test_the_fatal_line_is_reported_instead_of_the_backtrace():
     log = "a[main] main :MAIN :FATAL :Failed to set PR_SET_IO_FLUSHER\n" + "libganesha_nfsd.so(+0x5d) [0x7f]\n" * 9
     assert last_error(log) == "Failed to set PR_SET_IO_FLUSHER"
+
+
+@real
+def test_version_3_needs_no_rpcbind_and_ganesha_checks_settings(site):
+    """The other tests of these features are in ``tests/file_servers``."""
+    site.online(share(site, ShareName="/srv/data", Versions=("3",)))
+    assert site.run("nfs-cat", f"nfs://{FIRST}/srv/data/file?version=3") == "data"
+    problem = rejected("NFS Share", ShareName="data", Path="/srv", ShareSettings=("data:MaxReed=4096",))
+    assert problem.startswith("Ganesha rejects 'MaxReed = 4096': Unknown parameter") and problem.count("rejects") == 1

@@ -219,7 +219,8 @@ def test_the_kernel_server_follows_host_names(machines):
         must(server, f"echo {address} client.lab.test >/etc/hosts")
 
     server = machines.lab[1]
-    clients = "*(ro,all_squash,anonuid=7,anongid=8) @nobody(rw) *.other.test(rw) client.lab.test(rw,all_squash,anonuid=7,anongid=8)"
+    squash = "all_squash,anonuid=7,anongid=8"
+    clients = f"*(ro,{squash}) @nobody(rw) *.other.test(rw) client.lab.test(rw,{squash})"
     share = replace(
         share_of("Kernel NFS Share", Path="data", Clients=clients, ManageGroups=1), is_alive_interval_ms=5_000
     )
