@@ -20,11 +20,10 @@ def test_a_domain_user_has_the_ids_of_smb_on_every_node(domain_lab, dc):
     for node in domain_lab.nodes:
         assert not node.run("useradd", "--uid", "2001", "anna").returncode  # Another person.
     server = JoinedServer(cluster).join()
-    values = ("ShareName=data", "Path=data", "Versions=3,4", "Version3Locks=0", "SecurityFlavors=krb5")
-    server.ok(
-        "resource", "create", "NFS", "--group", server.name, "--type", "NFS Share", *values, "Keytab=.samba/krb5.keytab"
-    )
-    server.ok("resource", "add-dependency", "NFS", server.resource)
+    values = ("ShareName=data", "Path=data", "Versions=3,4", "Version3Locks=0")
+    server.ok("res", "NFS", "/create", f"/group:{server.name}", "/type:NFS Share", "/priv", *values)
+    server.ok("res", "NFS", "/priv", "SecurityFlavors=krb5", "Keytab=.samba/krb5.keytab")
+    server.ok("res", "NFS", f"/adddep:{server.resource}")
     server.start()
     server.kinit("anna")
     assert server.smb("put /etc/hostname by-smb") == "ok"
