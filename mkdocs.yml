@@ -75,6 +75,7 @@ nav:
           - postgresql/upgrades.md
       - Services:
           - how-to/file-server.md
+          - how-to/nfs.md
           - how-to/other-servers.md
           - how-to/virtual-machines.md
           - how-to/distributed-transactions.md
@@ -195,4 +196,5 @@ nav:
           - decisions/secrets.md
           - decisions/console.md
           - decisions/netlink.md
+          - decisions/nfs-version-3.md
           - decisions/libraries.md

@@ -163,11 +163,15 @@ missing_for_file_servers() {
         faketime:faketime \
         ganesha.nfsd:nfs-ganesha-vfs \
         getfattr:attr \
+        kadmin.local:krb5-admin-server \
         kinit:krb5-user \
+        krb5kdc:krb5-kdc \
         ldbmodify:ldb-tools \
         mkfs.btrfs:btrfs-progs \
         nfs-cat:libnfs-utils \
         nft:nftables \
+        rpc.statd:nfs-common \
+        rpcinfo:rpcbind \
         setfacl:acl \
         smbclient:smbclient \
         smbd:samba \
@@ -194,6 +198,8 @@ missing_for_kernels() {
     command -v cpio >/dev/null || printf '%s\n' cpio
     command -v depmod >/dev/null || printf '%s\n' kmod
     command -v rpc.nfsd >/dev/null || printf '%s\n' nfs-kernel-server
+    command -v krb5kdc >/dev/null || printf '%s\n' krb5-kdc
+    command -v kadmin.local >/dev/null || printf '%s\n' krb5-admin-server
     command -v dmsetup >/dev/null || printf '%s\n' dmsetup
     command -v lvm >/dev/null || printf '%s\n' lvm2
     command -v cryptsetup >/dev/null || printf '%s\n' cryptsetup-bin

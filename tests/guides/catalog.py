@@ -168,7 +168,7 @@ GUIDES = (
     ),
     on_quickstart(
         "how-to/file-server.md",
-        needs=(*DISK_NEEDS, "smbd", "smbclient", "ganesha.nfsd", "nfs-ls"),
+        needs=(*DISK_NEEDS, "smbd", "smbclient"),
         setup=run("NODE1", "truncate -s 64M /srv/shared/files-disk"),
         substitutions=DISK_FILES
         | {
