@@ -1,4 +1,4 @@
-"""``cluster import``: migrate a Pacemaker or keepalived configuration."""
+"""``cluster import``: migrate a configuration of Pacemaker, keepalived, Samba or NFS."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.ocf_agents import OCF_TYPE
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.user_input.text import read_text
-from cluster_cli import keepalived, pacemaker
+from cluster_cli import file_servers, keepalived, pacemaker
+from cluster_cli.file_servers import destination
+from cluster_cli.file_servers.plan import Plan as SharesPlan
+from cluster_cli.file_servers.sources import Source, decode
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.pacemaker import fencing, formats
 from cluster_cli.pacemaker.plan import ImportPlan
@@ -34,8 +37,9 @@ FILE_BYTES_MAX: Final = 16 << 20
 class Plan(Protocol):
     """A translated configuration."""
 
-    untranslated: list[str]
-    """What is left out. The import is complete if this is empty."""
+    @property
+    def untranslated(self) -> list[str]:
+        """What is left out. The import is complete if this is empty."""
 
     def lines(self) -> Iterator[str]:
         """Yield the preview, without secrets."""
@@ -79,9 +83,17 @@ def run(invocation: Invocation, session: Session) -> Screen:
     """Show how a configuration translates. With /yes, create its groups offline and its fence devices disabled."""
     if invocation.name is None:
         raise CommandFailed(87, "Give a file, or - for standard input: cluster import FILE", "bad-argument")
-    text, creates = _read(invocation.name), invocation.has("yes") and not session.whatif
+    files, creates = {name: _read(name) for name in invocation.args}, invocation.has("yes") and not session.whatif
+    sources = [Source(text=decode(data), path=None if name == "-" else Path(name)) for name, data in files.items()]
+    is_file_server = bool(sources[1:] or file_servers.format_of(sources[0]))
+    text = "" if is_file_server else _text(invocation.name, files[invocation.name])
     target = _target(session, required=creates or session.whatif)
-    plan = _translate(text, invocation, target)
+    plan = _shares(sources, invocation, target, creates) if is_file_server else _translate(text, invocation, target)
+    return _carry_out(plan, target, creates)
+
+
+def _carry_out(plan: Plan, target: _Target, creates: bool) -> Screen:
+    session = target.session
     lines, data, changes = [*plan.lines()], plan.data(), [*plan.changes()]
     if isinstance(plan, ImportPlan):
         lines += fencing.fencing_lines(plan)
@@ -117,7 +129,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def _next_steps(plan: Plan) -> Iterator[str]:
-    if not isinstance(plan, ImportPlan):
+    if isinstance(plan, SharesPlan):
+        yield "The resources were created and are offline. Copy the data and the accounts to the group's disk first."
+        yield "Continue with the guide 'Import a file server' (how-to/import-file-server)."
+    elif not isinstance(plan, ImportPlan):
         yield "The groups were created and are offline. Start one with: cluster group NAME /online"
     elif plan.groups:
         yield "The groups were created and are offline. Do not start or adopt them while Pacemaker is running."
@@ -163,7 +178,25 @@ def _target(session: Session, *, required: bool) -> _Target:
     return _Target(session=session, nodes=nodes, level=version.get("level", 0), unchecked=unchecked)
 
 
+def _shares(sources: Sequence[Source], invocation: Invocation, target: _Target, creates: bool) -> Plan:
+    if target.level < 2:
+        message = "Importing an smb.conf or NFS exports needs functional level 2; run 'cluster /upgrade'."
+        raise CommandFailed(50, message, "not-supported")
+    if invocation.has("node"):
+        raise CommandFailed(87, "/node applies only to a keepalived.conf; leave it out.", "bad-argument")
+    group = destination.destination(invocation, target.session if target.nodes else None)
+    plan = file_servers.translate(sources, group)
+    if not group.providers and creates:
+        raise CommandFailed(87, destination.NEEDS_GROUP, "bad-argument")
+    if not group.providers:
+        target.unchecked = target.unchecked or "the group has no address and disk yet"
+        plan.findings.note(f"Group {group.group}", destination.NEEDS_GROUP)
+    return plan
+
+
 def _translate(text: str, invocation: Invocation, target: _Target) -> Plan:
+    if given := next(filter(invocation.has, destination.OPTIONS), None):
+        raise CommandFailed(87, f"/{given} applies only to an smb.conf or NFS exports; leave it out.", "bad-argument")
     if keepalived.is_keepalived(text):
         if target.level < 2:
             message = "Importing a keepalived.conf needs functional level 2; run 'cluster /upgrade'."
@@ -192,7 +225,7 @@ def _reason(refused: CommandRefused) -> str:
     return re.sub(r" (This is change \d+ of .*|Nothing was changed\.)$", "", refused.report.message)
 
 
-def _read(name: str) -> str:
+def _read(name: str) -> bytes:
     """Read a file or standard input, which may be compressed with bzip2."""
     shown = "Standard input" if name == "-" else name
     try:
@@ -214,7 +247,12 @@ def _read(name: str) -> str:
         raise CommandFailed(87, f"{shown} is larger than {FILE_BYTES_MAX >> 20} MiB. {remedy}", "bad-argument")
     if data.startswith((b"\x1f\x8b", b"\xfd7zXZ", b"PK\x03\x04")) or data[257:263] in (b"ustar\0", b"ustar "):
         raise CommandFailed(87, f"{shown} is an archive; unpack it, and import the cib.xml in it.", "bad-argument")
+    return data
+
+
+def _text(name: str, data: bytes) -> str:
     try:
         return read_text(data)
     except ValueError as error:
+        shown = "Standard input" if name == "-" else name
         raise CommandFailed(87, f"{shown} cannot be used: {error}.", "bad-argument") from error

@@ -7,15 +7,22 @@ from cluster_cli.grammar.spec import ObjectSpec, OptionSpec, modifier
 
 IMPORT = ObjectSpec(
     name="import",
-    args_usage="FILE|-",
+    args_usage="FILE...|-",
+    args_max=100,
     default="list",
-    help="Import a configuration of Pacemaker (CIB XML, crm or pcs) or keepalived.",
+    help="Import a configuration of Pacemaker (CIB XML, crm or pcs), keepalived, Samba or NFS.",
     options=(
         OptionSpec(
             name="list", modifier=True, help="Show what would be created and what is not translated (the default)."
         ).of("list", excludes=("yes",)),
         OptionSpec(name="yes", modifier=True, help="Create the groups offline, and fence devices disabled.").of("list"),
         modifier("node", ":NODE", "For a keepalived.conf: the node that the file comes from.").of("list"),
+        modifier("group", ":GROUP", "For smb.conf and exports: the new or existing group; by default FILES.").of(
+            "list"
+        ),
+        modifier("address", ":ADDRESS/PREFIX", "For smb.conf and exports: the address of a new group.").of("list"),
+        modifier("disk", ":DEVICE", "For smb.conf and exports: the shared disk of a new group.").of("list"),
+        modifier("mount", ":DIRECTORY", "Where that disk is mounted; by default /srv/GROUP.").of("list"),
         REASON.of("list", harmless=True),
         WHAT_IF.of("list", harmless=True),
         HELP,

@@ -52,7 +52,10 @@ def to_cib(text: str) -> Converted:
     if document.recognized:
         return Converted(xml=document.xml(), problems=document.problems(), notes=[*dict.fromkeys(document.notes)])
     known = (what for pattern, what in _OTHER_TEXTS if re.search(rf"^[ \t]*{pattern}", text, re.MULTILINE))
-    unknown = "This is not CIB XML, the output of 'crm configure show', a list of pcs commands or a keepalived.conf."
+    unknown = (
+        "This is not CIB XML, the output of 'crm configure show', a list of pcs commands, a keepalived.conf, an "
+        "smb.conf or an exports file."
+    )
     reason = next(known, unknown) if text.strip() else "The input is empty."
     raise CommandFailed(87, f"{reason} {_REMEDY}", "bad-argument")
 

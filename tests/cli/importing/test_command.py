@@ -34,7 +34,8 @@ def cluster(access, tmp_path):
     places = {"CLUSSVC_SOCKET": str(tmp_path / "socket"), "CLUSSVC_CONFIG": str(tmp_path / "node.toml")}
 
     def run(line, stdin=b""):
-        done = click.testing.CliRunner(env=places).invoke(main, line.split(), input=stdin, catch_exceptions=False)
+        words = line.split() if isinstance(line, str) else line
+        done = click.testing.CliRunner(env=places).invoke(main, words, input=stdin, catch_exceptions=False)
         assert "hunter2" not in done.stdout + done.stderr
         return done
 
