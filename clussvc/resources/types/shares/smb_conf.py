@@ -132,11 +132,18 @@ def access_of(values: Mapping[str, PropertyValue]) -> AccessList:
 
 
 def global_section(
-    name: str, addresses: Sequence[str], port: int, state: str, directory: str, role: Sequence[str] = ()
+    name: str,
+    addresses: Sequence[str],
+    port: int,
+    state: str,
+    directory: str,
+    role: Sequence[str] = (),
+    *,
+    locks: str = "",
 ) -> str:
     """Return the global section of an isolated server. Data that move with the group are in ``state``.
 
-    ``role`` has the lines of a domain member.
+    ``role`` has the lines of a domain member. Locks and caches are in ``locks``, by default in ``directory``.
     """
     lines = (
         # The name is the same on every node, because Samba's accounts belong to it. NetBIOS allows 15 characters.
@@ -150,9 +157,9 @@ def global_section(
         f"state directory = {state}/state",
         f"log file = {state}/log.smbd",
         "max log size = 1000",
-        f"lock directory = {directory}/lock",
-        f"cache directory = {directory}/cache",
-        f"ncalrpc dir = {directory}/ncalrpc",
+        f"lock directory = {locks or directory}/lock",
+        f"cache directory = {locks or directory}/cache",
+        f"ncalrpc dir = {locks or directory}/ncalrpc",
         f"pid directory = {directory}",
         "disable spoolss = yes",
         "load printers = no",

@@ -45,6 +45,7 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import smb_names
 from clussvc.resources.types.shares.domain.member import Member, member_of
 from clussvc.resources.types.shares.smb_conf import global_section, problem_with_path
+from clussvc.resources.types.shares.smb_options import lock_directory
 from clussvc.resources.types.shares.smb_options.identity import keep_sid
 from clussvc.resources.types.shares.smb_options.lines import server_text
 from clussvc.resources.types.shares.smb_options.properties import Values
@@ -114,7 +115,8 @@ class SmbServer:
         names = resource.providers("Network Name")
         self.member = member = None if options is None else member_of(resource, state, self.directory)
         name = member.record.computer if member else str(names[0].Name) if names else resource.name
-        head = global_section(name, where, PORT, str(state), str(self.directory), member.smb_lines if member else ())
+        role, locks = member.smb_lines if member else (), lock_directory.create(self.directory)
+        head = global_section(name, where, PORT, str(state), str(self.directory), role, locks=str(locks))
         (self.directory / "global").write_text(head)
         self.set_options(options or {})
         link_from_disk(resource, state / "smb.conf", self.settings)
@@ -162,6 +164,7 @@ class SmbServer:
             return
         # Rename it atomically, because shares may be removing themselves.
         aside = self.directory.with_name(f".{self.directory.name}-{secrets.token_hex(4)}")
+        locks = lock_directory.set_aside(self.directory)
         try:
             with contextlib.suppress(FileNotFoundError):
                 self.directory.rename(aside)
@@ -169,7 +172,8 @@ class SmbServer:
             claim, self._claim = self._claim, -1
             os.close(claim)
         # Deleting is slow on some disks, and a group may be waiting.
-        threading.Thread(target=shutil.rmtree, args=(aside, True), daemon=True).start()
+        for each in (aside, locks):
+            threading.Thread(target=shutil.rmtree, args=(each, True), daemon=True).start()
 
     def _is_claimed(self) -> bool:
         """Try to lock the directory. Return False if it is missing or locked by another resource, as happens when all
@@ -202,9 +206,8 @@ class SmbServer:
             shutil.rmtree(left, ignore_errors=True)
         (self.directory / "holders").unlink(missing_ok=True)
         shutil.rmtree(self.directory / "domain", ignore_errors=True)
-        for name in ("shares", "lock", "cache", "ncalrpc"):
-            shutil.rmtree(self.directory / name, ignore_errors=True)
-            (self.directory / name).mkdir(mode=0o755)
+        shutil.rmtree(self.directory / "shares", ignore_errors=True)
+        (self.directory / "shares").mkdir(mode=0o755)
 
     # --- for the shares -----------------------------------------------------------------------------------------------
 

@@ -102,6 +102,19 @@ def test_a_servers_setting_replaces_the_clusters_choice_for_a_share():
     assert "fruit:encoding" not in generated({"MacClients": 1}, {"Settings": ("Fruit:Encoding = private",)})
 
 
+@pytest.mark.parametrize(
+    ("share", "expected"),
+    [
+        ({"MacClients": 1, "Remark": "guest ok = yes"}, {}),
+        ({"Guest": 1}, {"maptoguest": "Bad User"}),
+        ({"MacClients": 1, "WindowsAcls": 1}, {"fruit:nfs_aces": "no"}),
+    ],
+)
+def test_global_switches_follow_from_the_shares(share, expected):
+    section = smb_conf.section("data", "/srv", share, lines.share_lines(share, {}, lambda _: True))
+    assert expected == by_key(lines.server_text({}, [section]).splitlines())
+
+
 def test_only_changes_of_parameters_that_are_read_at_the_start_need_a_restart():
     old = {"Settings": ("workgroup = A", "deadtime = 1")}
     assert [] == lines.needing_restart(old, {"Settings": ("Work Group=A", "deadtime = 2")})

@@ -5,6 +5,7 @@ The administrator's lines come last. Lines that would cancel a property were ref
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final
 
@@ -90,7 +91,7 @@ def server_text(server: Values, sections: Iterable[str] = ()) -> str:
     lines = (
         *(["map to guest = Bad User"] if "\n    guest ok = yes\n" in shares else []),
         # Otherwise a Mac replaces the ACL of a file with Unix permissions.
-        "fruit:nfs_aces = no",
+        *(["fruit:nfs_aces = no"] if re.search(r"\n    vfs objects = .*\bfruit\b.* acl_xattr\b", shares) else []),
         *own_lines(server),
         *(["server smb encrypt = required"] if server.get("EncryptData") else []),
     )

@@ -11,7 +11,7 @@ from clussvc.model.monitor_messages import ProviderSpec
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.shares.file_share import FileShare
 from clussvc.resources.types.shares.smb_options.checks import is_installed
-from tests.adapters.resources.types.conftest import needs, rejected
+from tests.adapters.resources.types.conftest import FIRST, needs, rejected
 from tests.adapters.resources.types.shares.samba import USER, Samba, mounted
 
 pytestmark = [pytest.mark.namespaces, needs(smbd="samba", smbclient="smbclient")]
@@ -78,3 +78,17 @@ def test_a_renamed_server_keeps_the_sids_of_its_accounts(site):
 
 def test_a_server_that_refuses_the_dialects_of_the_health_check_comes_online(site):
     site.online(site.resource("File Server", Settings=("server min protocol = SMB3_11",), EncryptData=1))
+
+
+def test_a_file_that_one_client_has_open_cannot_be_deleted_by_another(site):
+    """The monitor's directory is closed to users here, as it is on a real node."""
+    samba = Samba(site)
+    samba.share("data")
+    site.run("install", "-o", USER, "/dev/null", site.disk / "data" / "file")
+    client = f"smbclient //{FIRST}/data -U {USER}%{USER}"
+    output = site.run(*client.split(), input=f"open file\n!{client} -c 'del file'\n", check=False)
+    assert "NT_STATUS_SHARING_VIOLATION" in output, output
+
+    locks = re.search(r"lock directory = (.*)", samba.settings.read_text())[1]
+    site.kill(samba.server)
+    assert "No such file" in site.run("env", "LC_ALL=C", "ls", locks, check=False)
