@@ -6,7 +6,6 @@ import os
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from itertools import permutations
 from typing import Final, TypeVar
 
 from clussvc.model.monitor_messages import PropertyValue
@@ -37,9 +36,8 @@ PROPERTIES: Final = (
         name="Access",
         kind="M",
         default=(),
-        doc="A list of CLIENT,grant,RIGHT or CLIENT,deny,F; the first match applies. CLIENT is an address, a network "
-        "such as 192.0.2.0/24, a host name, a wildcard, @NETGROUP or Everyone; RIGHT is C to read and write, R to "
-        "read. If empty, every client can read and write.",
+        doc="A list of CLIENT,grant,C (write), CLIENT,grant,R (read) or CLIENT,deny,F; the first match applies. CLIENT "
+        "is an address, network, host name, wildcard, @NETGROUP or Everyone. If empty, every client can write.",
     ),
     ROOT_ACCESS,
     PropertyInfo(
@@ -168,9 +166,12 @@ def _share_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
         if name.strip("/") in paths:
             yield f"there are two shares {name!r}"
         paths[name.strip("/")] = path
-    for outer, inner in permutations(paths, 2):
-        # Clients reach the inner share through a directory of the outer one.
-        if not outer or inner.startswith(f"{outer}/"):
+    for inner in filter(None, paths):
+        # Clients reach an inner share through a directory of the nearest outer one.
+        outer = os.path.dirname(inner)
+        while outer and outer not in paths:
+            outer = os.path.dirname(outer)
+        if outer in paths:
             expected = os.path.normpath(os.path.join(paths[outer], inner.removeprefix(outer).lstrip("/")))
             if os.path.normpath(paths[inner]) != expected:
                 yield f"the share /{inner} is inside the share /{outer}: give it the path {expected}, or another name"
