@@ -75,6 +75,8 @@ nav:
           - postgresql/upgrades.md
       - Services:
           - how-to/file-server.md
+          - how-to/windows-clients.md
+          - how-to/samba-settings.md
           - how-to/nfs.md
           - how-to/other-servers.md
           - how-to/virtual-machines.md

@@ -92,6 +92,7 @@ missing_for_all_tests() {
     command -v mkfs.btrfs >/dev/null || printf '%s\n' btrfs-progs
     [[ -d /usr/lib/postgresql ]] || printf '%s\n' postgresql
     PATH=$PATH:/usr/sbin command -v smbd >/dev/null || printf '%s\n' samba
+    compgen -G '/usr/lib/*/samba/vfs/syncops.so' >/dev/null || printf '%s\n' samba-vfs-modules
     command -v smbclient >/dev/null || printf '%s\n' smbclient
     command -v ganesha.nfsd >/dev/null || printf '%s\n' nfs-ganesha-vfs
     command -v nfs-cat >/dev/null || printf '%s\n' libnfs-utils

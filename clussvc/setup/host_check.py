@@ -18,6 +18,7 @@ from clussvc.linux.host.reading import HostReader
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk import apparmor
+from clussvc.resources.sdk.paths import RUNTIME_ROOT
 from clussvc.resources.types.service.systemctl import unit_name
 from clussvc.setup.node_config import DEFAULT_ADMIN_PORT, NodeConfig
 from clussvc.setup.rollback_detection import vm_generation_id
@@ -54,6 +55,7 @@ def missing_rules(files: Sequence[ServerFile], run_directory: Path) -> dict[str,
         if server == "Samba":
             programs += _SAMBA_HELPERS
             rules.append(apparmor.below(run_directory, "smb-*/{,**}", "smb-192.0.2.1/smb.conf"))
+            rules.append(apparmor.below(RUNTIME_ROOT, "smb-*/{,**}", "smb-0/lock/locking.tdb"))
         else:
             rules.append(apparmor.for_config_checks())
         if server == "Mosquitto":
