@@ -51,6 +51,10 @@ def test_wildcards_and_netgroups(site):
     nfs = site.online(share(site, FurtherShares=("hr=hr",), ShareAccess=access))
     assert (rights(site), rights(site, "/hr")) == ([NOBODY, "read", "none"], ["read", "none", "none"])
     assert "@ofice cannot be looked up (no such netgroup)" in warnings(site, nfs)["client-names"]
+    site.kill(nfs)
+    stop_dns(site)
+    site.online(nfs)
+    assert rights(site) == ["none", "read", "none"], "the addresses of a netgroup's members are remembered"
 
 
 def test_host_names_follow_dns_and_survive_its_outage(site):

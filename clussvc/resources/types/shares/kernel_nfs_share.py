@@ -195,7 +195,7 @@ class KernelNFSShare(ResourceType):
         self._names.refresh([rules])
         self._names.report(self.resource, [rules])
         wanted: dict[str, str] = {}
-        for rule in self._names.resolved(rules, can_deny=False):
+        for rule in self._names.resolved(rules, for_kernel=True):
             wanted.setdefault(_client(rule), _options(rule))
         for client, options in wanted.items():
             if self._exported.get(client) != options:

@@ -174,7 +174,13 @@ class NFSShare(ResourceType):
 
     def offline(self) -> None:
         """Stop the server. Clients wait until it is back on any node."""
-        self.resource.stop_processes(STOP_GRACE_MS)
+        server = self._server
+        if server is not None and server.ended is None:
+            # Ganesha goes first, because it would wait for replies from a port mapper that has exited.
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(server.pid, signal.SIGTERM)
+            server.wait(STOP_GRACE_MS)
+        self.resource.stop_processes(0)
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply changed directories and access rights online."""

@@ -16,6 +16,7 @@ from typing import Any, Final
 FLAVORS: Final = ("krb5p", "krb5i", "krb5", "sys", "none")
 NOBODY: Final = 65_534
 ID_MAX: Final = 2**32 - 2
+HOST_NAME: Final = re.compile(r"(?=.{1,254}$)(\w[\w-]{0,62}\.)*\w[\w-]{0,62}\.?", re.ASCII)
 PATTERN_LENGTH_MAX: Final = 64
 """Ganesha's limit for a wildcard or a netgroup."""
 
@@ -158,7 +159,7 @@ def _rule(who: str, rights: Rights) -> Rule:
         return Rule(
             kind=Kind.ADDRESS if network.num_addresses == 1 else Kind.NETWORK, client=str(network), rights=rights
         )
-    if re.fullmatch(r"(\w[\w-]{0,62}\.)*\w[\w-]{0,62}\.?", who, re.ASCII) and len(who) <= 254:
+    if HOST_NAME.fullmatch(who):
         return Rule(kind=Kind.HOST, client=who.lower(), rights=rights)
     if len(who) > PATTERN_LENGTH_MAX:
         raise ValueError(f"{who!r} is too long; a wildcard or netgroup has at most {PATTERN_LENGTH_MAX} characters")

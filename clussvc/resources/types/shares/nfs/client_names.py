@@ -24,12 +24,14 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.config_check import Remark
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.config_check import Trial
-from clussvc.resources.types.shares.nfs.access import Kind, Level, Rights, Rule, restricts
+from clussvc.resources.types.shares.nfs.access import HOST_NAME, Kind, Level, Rights, Rule, restricts
 
 TABLE: Final = "hosts.json"
 WAIT_S: Final = 2.0
 """The longest time for which lookups delay a start, a reload or a health check. They continue in the background."""
 THREADS_MAX: Final = 8
+MEMBERS_MAX: Final = 1_000
+"""The further members of a netgroup are matched only by the server's own reverse lookup."""
 NAMES_SHOWN_MAX: Final = 5
 _NETGROUP_LOCK: Final = threading.Lock()
 
@@ -76,28 +78,30 @@ class ClientNames:
         """Return the latest answer for a host name or @netgroup."""
         return self._answers.get(name, Answer(error="no reply"))
 
-    def resolved(self, rules: Sequence[Rule], *, can_deny: bool = True) -> Iterator[Rule]:
-        """Yield the rules with addresses in place of host names.
+    def resolved(self, rules: Sequence[Rule], *, for_kernel: bool = False) -> Iterator[Rule]:
+        """Yield the rules with addresses in place of host names, and the addresses of its members before a netgroup.
 
         If the clients of a rule cannot be identified, any client might be one of them. The later rules are then limited
-        to its rights. Without ``can_deny``, no rule denies access.
+        to its rights. The kernel's server cannot deny access, and would give a netgroup's addresses precedence.
         """
         limits: list[Rights] = []
         for index, rule in enumerate(rules):
             rights = rule.rights
             for limit in limits:
                 rights = rights.limited_to(limit)
-            if rights.level is Level.DENIED and not can_deny:
+            if rights.level is Level.DENIED and for_kernel:
                 return
             answer = self.answer(rule.client) if rule.kind in (Kind.HOST, Kind.NETGROUP) else Answer()
+            if for_kernel and rule.kind is Kind.NETGROUP:
+                answer = replace(answer, addresses=())
             if answer.error and not answer.addresses:
                 limits.append(rule.rights)
+            if not answer.is_unknown or restricts(rules, index):
+                # The address of a deleted host may have been given to another one.
+                known = replace(rights, level=Level.DENIED) if answer.is_unknown and not for_kernel else rights
+                yield from (Rule(kind=Kind.ADDRESS, client=each, rights=known) for each in answer.addresses)
             if rule.kind is not Kind.HOST:
                 yield replace(rule, rights=rights)
-            elif not answer.is_unknown or restricts(rules, index):
-                # The address of a deleted host may have been given to another one.
-                rights = replace(rights, level=Level.DENIED) if answer.is_unknown and can_deny else rights
-                yield from (Rule(kind=Kind.ADDRESS, client=each, rights=rights) for each in answer.addresses)
 
     def failures(self, lists: Iterable[Sequence[Rule]]) -> Iterator[tuple[str, bool]]:
         """Yield a sentence for each name that does not resolve, and whether that reduces the rights of others."""
@@ -143,11 +147,7 @@ def check_names(trial: Trial, lists: Sequence[Sequence[Rule]]) -> list[str]:
 def look_up(name: str) -> Answer:
     """Query the node's name service for a host name or @netgroup. This can block for a long time."""
     if name.startswith("@"):
-        system = ctypes.CDLL(None)
-        with _NETGROUP_LOCK:
-            exists = system.setnetgrent(name[1:].encode())
-            system.endnetgrent()
-        return Answer() if exists else Answer(error="no such netgroup", is_unknown=True)
+        return _look_up_netgroup(name[1:])
     try:
         found = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
     except OSError as error:
@@ -155,6 +155,25 @@ def look_up(name: str) -> Answer:
             error=str(error.strerror).lower(), is_unknown=error.errno in (socket.EAI_NONAME, socket.EAI_NODATA)
         )
     return Answer(addresses=tuple(sorted({str(ip_network(str(each[4][0]).partition("%")[0])) for each in found})))
+
+
+def _look_up_netgroup(name: str) -> Answer:
+    system, hosts = ctypes.CDLL(None), []
+    host, user, domain = ctypes.c_char_p(), ctypes.c_char_p(), ctypes.c_char_p()
+    with _NETGROUP_LOCK:
+        exists = system.setnetgrent(name.encode())
+        while exists and len(hosts) < MEMBERS_MAX and system.getnetgrent(*map(ctypes.byref, (host, user, domain))):
+            hosts.append((host.value or b"").decode(errors="replace"))
+        system.endnetgrent()
+    if not exists:
+        return Answer(error="no such netgroup", is_unknown=True)
+    addresses: set[str] = set()
+    for each in filter(HOST_NAME.fullmatch, hosts):
+        answer = look_up(each)
+        if answer.error and not answer.is_unknown:
+            return Answer(error=f"{each}: {answer.error}")
+        addresses.update(answer.addresses)
+    return Answer(addresses=tuple(sorted(addresses)))
 
 
 def _read(table: Path | None) -> dict[str, tuple[str, ...]]:

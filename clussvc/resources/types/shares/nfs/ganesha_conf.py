@@ -17,7 +17,7 @@ from clussvc.resources.types.shares.nfs.rpc import LOCK_PORT, MOUNT_PORT
 ACCESS_TYPES: Final = {Level.DENIED: "None", Level.READ: "RO", Level.WRITE: "RW"}
 SQUASH: Final = {Squash.ALL: "All_Squash", Squash.ROOT: "Root_Squash", Squash.NONE: "No_Root_Squash"}
 NAME_CACHE_S: Final = 60
-"""Ganesha also caches a failed reverse lookup, by default for an hour."""
+"""Ganesha also caches a failed reverse lookup, by default for an hour. Version 4.3 ignores this limit."""
 UNREADABLE_PREFIXES: Final = range(100, 120)
 """Ganesha ignores a network whose prefix length has three digits. Smaller networks than these are listed in full."""
 LEASE_MIN_S: Final = 2
