@@ -53,7 +53,8 @@ def _risks(smb: _Directory, nfs: _Directory) -> Iterator[tuple[str, str]]:
     if smb.is_writable and nfs.is_cached:
         yield (
             "NFS clients see changes by SMB clients late",
-            f"add '/{nfs.share}:Attr_Expiration_Time=0' to ShareSettings of {nfs.resource.name}",
+            f"add '/{nfs.share}:Attr_Expiration_Time=0' to ShareSettings and 'MDCACHE.Dir_Chunk=0' to Settings of "
+            f"{nfs.resource.name}",
         )
     if _items(smb.resource, "WindowsAcls") == ["1"]:
         yield "NFS clients are not bound by Windows ACLs", f"turn off WindowsAcls of {smb.resource.name}"
@@ -85,7 +86,7 @@ def _exports(config: Config, server: Resource) -> Iterator[_Directory]:
             resource=server,
             parts=_resolve(config, server, path.strip()),
             is_writable=bool(re.search(r"[(,]rw[,)]", clients)) if clients else not access or _grants_writing(access),
-            is_cached=server.type == GANESHA and expiry != "0",
+            is_cached=server.type == GANESHA and (expiry, settings.get("mdcache.dir_chunk")) != ("0", "0"),
             share=name,
         )
 

@@ -72,7 +72,9 @@ def test_without_oplocks_smb_clients_may_not_cache(both):
 
 @pytest.mark.parametrize("cached", [True, False])
 def test_ganesha_sees_changes_by_smb_only_without_its_cache(both, site, cached):
-    at = both(nfs={} if cached else {"ShareSettings": ("data:Attr_Expiration_Time=0",)})
+    """Ganesha 6.5 needs both settings, and 4.3 only the first."""
+    uncached = {"ShareSettings": ("data:Attr_Expiration_Time=0",), "Settings": ("MDCACHE.Dir_Chunk=0",)}
+    at = both(nfs={} if cached else uncached)
     assert (at.nfs.size(at.file), at.nfs.names(at.root)) == (4, {"file", "inner"})
     file, _ = at.smb.open("file")
     at.smb.write(file, b"longer")

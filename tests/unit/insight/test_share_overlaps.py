@@ -9,6 +9,7 @@ from clussvc.insight.resource_findings import property_findings
 from tests.unit.health.samples import healthy
 
 OPLOCKS, LATE, ACLS = "SMB clients cache", "see changes by SMB clients late", "not bound by Windows ACLs"
+NO_ATTRIBUTES, NO_LISTINGS = "/data:attr_expiration_time = 0", "MDCACHE.Dir_Chunk=0"
 READERS = ("Everyone", "grant", "R")
 
 
@@ -39,8 +40,9 @@ def risks(smb, nfs, nfs_type="NFS Share"):
         ({"Settings": ("read only = yes",)}, {"Access": READERS}, set()),
         ({}, {"ShareAccess": ("/data *(ro,insecure)",)}, {LATE}),
         ({}, {"Access": READERS, "ShareAccess": ("data *(insecure,rw)",)}, {OPLOCKS, LATE}),
-        ({"Settings": ("OpLocks = No",)}, {"ShareSettings": ("/data:attr_expiration_time = 0",)}, set()),
-        ({}, {"Settings": ("EXPORT_DEFAULTS.Attr_Expiration_Time=0",)}, {OPLOCKS}),
+        ({"Settings": ("OpLocks = No",)}, {"ShareSettings": (NO_ATTRIBUTES,), "Settings": (NO_LISTINGS,)}, set()),
+        ({}, {"ShareSettings": (NO_ATTRIBUTES,)}, {OPLOCKS, LATE}),
+        ({}, {"Settings": ("EXPORT_DEFAULTS.Attr_Expiration_Time=0", NO_LISTINGS)}, {OPLOCKS}),
         ({"Security": READERS, "WindowsAcls": 1}, {"Access": READERS}, {ACLS}),
     ],
 )
