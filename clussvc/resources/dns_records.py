@@ -160,11 +160,22 @@ def check_names(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     ]
     if values.get("TsigKey") and parse_tsig_key(str(values["TsigKey"])) is None:
         problems.append("TsigKey is not written as NAME:SECRET or hmac-sha512:NAME:SECRET, with the secret in base64")
-    if servers and not suffix:
+    if secure := values.get("SecureUpdates") == 1:
+        problems += _secure_update_problems(values)
+    if (servers or secure) and not suffix:
         problems.append("DnsSuffix is missing; set it to the domain in which the DNS servers should register the name")
-    if values.get("RequireDNS") and not servers:
+    if values.get("RequireDNS") and not (servers or secure):
         problems.append("RequireDNS is 1, but DnsServers is empty")
     return tuple(problems)
+
+
+def _secure_update_problems(values: Mapping[str, PropertyValue]) -> list[str]:
+    problems = []
+    if not values.get("Keytab"):
+        problems.append("SecureUpdates is 1, but Keytab is empty; set it to the file with the computer account's keys")
+    if values.get("TsigKey"):
+        problems.append("SecureUpdates is 1, so Kerberos signs the updates; remove TsigKey")
+    return problems
 
 
 def _texts(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:

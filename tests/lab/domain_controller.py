@@ -256,7 +256,7 @@ def _provisioning_script(domain: Domain) -> str:
         f"hostname {domain.controller}; ip link set lo up; {_EMPTY_DIRECTORIES}",
         "mkdir -m 755 samba; mount -n --bind samba /var/lib/samba; mount -n -t tmpfs tmpfs /etc/samba",
         "samba-tool domain provision --server-role=dc --dns-backend=SAMBA_INTERNAL --use-rfc2307"
-        f" --realm={domain.realm} --domain={domain.workgroup} --host-name={domain.controller}"
+        f" --realm={domain.realm} --domain={domain.workgroup} --host-name={domain.controller.lower()}"
         f" --host-ip={domain.address} --adminpass={PASSWORD}",
         "samba_spnupdate",
         # The cached domain is used for months.

@@ -13,10 +13,13 @@ update while the name is suspended, and the records stay as they are however the
 from __future__ import annotations
 
 import contextlib
+import importlib
+import os
 import queue
+import shutil
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
@@ -25,9 +28,11 @@ from clussvc.model.resources.resource_type import ADDRESS_TYPE, ExclusiveClaim
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.dns_records import VirtualServer, check_names, parse_server, parse_tsig_key
 from clussvc.resources.reloading import needing_restart
+from clussvc.resources.sdk.paths import on_disk, private_run_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
-from clussvc.resources.types.network.keytab import verify_keytab
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.network.keytab import NETBIOS_MAX, PACKAGES, Keytab, missing_program, verify_keytab
 from clussvc.resources.value_rules import check_absolute
 
 if TYPE_CHECKING:
@@ -45,8 +50,11 @@ RELOAD_S: Final = 5.0
 """How long a reload waits to learn whether the DNS server accepts the change."""
 WITHDRAW_TIMEOUT_S: Final = 5.0
 """How long offline waits for the DNS."""
+SECURE_WITHDRAW_S: Final = 20.0
+"""How long offline keeps starting secure updates. Each alias and service needs one."""
 SUSPENDED_POLL_S: Final = 0.2
-NETBIOS_MAX: Final = 15
+KEYTAB_POLL_S: Final = 1.0
+"""How often the keytab is polled after a failure. A new one ends the backoff."""
 
 
 class NetworkName(ResourceType):
@@ -70,6 +78,13 @@ class NetworkName(ResourceType):
                 default="",
                 secret=True,
                 doc="The key that signs updates, NAME:SECRET or hmac-sha512:NAME:SECRET, as for nsupdate -y.",
+            ),
+            PropertyInfo(
+                name="SecureUpdates",
+                kind="D",
+                maximum=1,
+                doc="1: sign updates with the keys in Keytab (GSS-TSIG), as Active Directory requires. Without "
+                "DnsServers, the domain's servers are looked up in the DNS.",
             ),
             PropertyInfo(
                 name="RequireDNS",
@@ -109,7 +124,13 @@ class NetworkName(ResourceType):
                 doc="Services to publish, such as '_postgresql._tcp 5432', optionally followed by attributes "
                 "such as 'path=/shop'.",
             ),
-            PropertyInfo(name="Keytab", kind="S", default="", doc="The file with the Kerberos keys of this name."),
+            PropertyInfo(
+                name="Keytab",
+                kind="S",
+                default="",
+                doc="The file with the Kerberos keys of this name. With SecureUpdates, the path can be relative to a "
+                "disk on which the name depends. A krb5.conf beside the file replaces the node's.",
+            ),
             PropertyInfo(
                 name="RequireKerberos",
                 kind="D",
@@ -122,13 +143,13 @@ class NetworkName(ResourceType):
         required_dependencies=(ADDRESS_TYPE,),
         resource_class="Network",
         claims=(ExclusiveClaim(kind="name", properties=("Name", "Aliases")),),
-        version=4,
+        version=5,
     )
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._online = False
-        self._withdrawing = False
+        self._withdraw_until_s = 0.0
         self._names = self._configured_names()
         """The name and domain that are in effect. During a reload the properties may already hold new ones."""
         self._stopping = threading.Event()
@@ -141,6 +162,8 @@ class NetworkName(ResourceType):
         """Queues in which reloads wait for the outcome of the next publication."""
         self._thread: threading.Thread | None = None
         self._noted_addresses: tuple[str, ...] = ()
+        self._refused: Mapping[str, str] = {}
+        """The extras that the last publication could not write. They are retried only after the longest pause."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -148,14 +171,37 @@ class NetworkName(ResourceType):
         keytab_missing = values.get("RequireKerberos") == 1 and not values.get("Keytab")
         return [
             *check_names(values),
-            *check_absolute(values, "Keytab"),
+            *(() if values.get("SecureUpdates") == 1 else check_absolute(values, "Keytab")),
             *["RequireKerberos needs a Keytab"] * keytab_missing,
         ]
 
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the programs for secure updates are installed."""
+        needed = PACKAGES if values.get("SecureUpdates") == 1 else ()
+        return [missing_program(program) for program in needed if shutil.which(program) is None]
+
+    @classmethod
+    def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
+        """Return whether Keytab is a relative path."""
+        return not str(values.get("Keytab") or "/").startswith("/")
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Check that a relative Keytab has a disk. A resource that is being set up may still get the dependency."""
+        path = str(values.get("Keytab") or "/")
+        if trial.path_on_disk(path) is None and (trial.online or not trial.changed):
+            return [
+                f"Keytab is the relative path {path!r}, but the name depends on no Physical Disk; add that dependency, "
+                "or give an absolute path"
+            ]
+        return ()
+
     def open(self) -> None:
         """Import the DNS library before a failover needs it."""
-        if self.resource.properties.get("DnsServers"):
-            self._publisher()
+        if self._publishes:
+            for module in ("discovery", "secure_publisher"):
+                importlib.import_module(f"{__package__}.dns.{module}")
 
     def online(self) -> None:
         """Start publishing. Wait for the result if RequireDNS is set, and otherwise only briefly."""
@@ -168,7 +214,7 @@ class NetworkName(ResourceType):
             )
         if keytab := text_property(self.resource, "Keytab"):
             verify_keytab(self.resource, keytab, name, required=self.resource.properties.get("RequireKerberos") == 1)
-        if self.resource.properties.get("DnsServers"):
+        if self._publishes:
             self._start_publishing()
             if self._required:
                 self.resource.wait_until(self._attempted.is_set, every_ms=10)
@@ -201,19 +247,28 @@ class NetworkName(ResourceType):
     def offline(self) -> None:
         """Stop publishing. The records are removed only if an administrator has taken the name offline."""
         self.terminate()
-        if self._thread is None or not self.resource.properties.get("DnsServers"):
+        if self._thread is None or not self._publishes:
             return
-        self._thread.join(WITHDRAW_TIMEOUT_S)
-        if self.resource.reason is StateChangeReason.ADMINISTRATOR and not self._thread.is_alive():
-            self._withdrawing = True
+        by_administrator = self.resource.reason is StateChangeReason.ADMINISTRATOR
+        if self._secure:
+            # Without its programs the thread cannot send anything, so a move need not wait for it.
+            self.resource.stop_processes(0)
+        if by_administrator or not self._secure:
+            self._thread.join(WITHDRAW_TIMEOUT_S)
+        if not by_administrator or self._thread.is_alive():
+            return
+        self._withdraw_until_s = time.monotonic() + (SECURE_WITHDRAW_S if self._secure else WITHDRAW_TIMEOUT_S)
+        if self._secure:
+            self._withdraw()  # Only this thread may start programs now.
+        else:
             withdrawal = threading.Thread(target=self._withdraw, name="dns", daemon=True)
             withdrawal.start()
             withdrawal.join(WITHDRAW_TIMEOUT_S)
-            self._withdrawing = False
+        self._withdraw_until_s = 0.0
 
     def terminate(self) -> None:
         """Stop publishing."""
-        self._online = self._withdrawing = False
+        self._online, self._withdraw_until_s = False, 0.0
         self._stopping.set()
         self._wake.set()
 
@@ -244,6 +299,17 @@ class NetworkName(ResourceType):
     def _required(self) -> bool:
         return self.resource.properties.get("RequireDNS") == 1
 
+    @property
+    def _secure(self) -> bool:
+        return self.resource.properties.get("SecureUpdates") == 1
+
+    @property
+    def _publishes(self) -> bool:
+        return self._secure or bool(self.resource.properties.get("DnsServers"))
+
+    def _may_update(self) -> bool:
+        return time.monotonic() < self._withdraw_until_s or (not self._stopping.is_set() and self.resource.may_serve)
+
     def _is_suspended(self) -> bool:
         return self.resource.suspended
 
@@ -261,10 +327,10 @@ class NetworkName(ResourceType):
                 continue
             with self._lock:
                 reloads, self._reloads = self._reloads, []
-            failure = None
+            failure, keytab = None, self._keytab_version()
             try:
                 if self._synchronize(force=bool(reloads) or time.monotonic() >= refresh_at_s):
-                    refresh_at_s = time.monotonic() + REFRESH_S
+                    refresh_at_s = time.monotonic() + (RETRY_S[1] if self._refused else REFRESH_S)
                 wait_s, pause_s = next(verifications, VERIFY_S[-1]), RETRY_S[0]
             except ClusterError as error:
                 if self._stopping.is_set() or self._is_fatal(error):
@@ -277,21 +343,45 @@ class NetworkName(ResourceType):
             for outcome in reloads:
                 outcome.put(failure)
             self._attempted.set()
-            self._wake.wait(wait_s)
+            if failure is not None and self._secure:
+                self._wait_for_new_keytab(keytab, wait_s)
+            else:
+                self._wake.wait(wait_s)
+
+    def _wait_for_new_keytab(self, version: tuple[int, int] | None, limit_s: float) -> None:
+        """Wait out a backoff, unless the keytab appears with its disk or after a join, or is replaced."""
+        deadline_s = time.monotonic() + limit_s
+        while not self._wake.wait(KEYTAB_POLL_S) and time.monotonic() < deadline_s:
+            if not self._is_suspended() and self._keytab_version() != version:
+                return
+
+    def _keytab_version(self) -> tuple[int, int] | None:
+        if self._secure:
+            with contextlib.suppress(OSError, ClusterError):
+                found = os.stat(on_disk(self.resource, text_property(self.resource, "Keytab")))
+                return found.st_ino, found.st_mtime_ns
+        return None
 
     def _synchronize(self, *, force: bool) -> bool:
         """Publish the records if they are wrong or ``force`` is set. Return whether they were published."""
         published, taken = False, {}
-        if self.resource.properties.get("DnsServers"):
-            publisher = self._publisher()
-            published = force or not publisher.is_current()
-            if published:
-                for warning in publisher.publish():
-                    self.resource.log_warning(warning)
-                again = "" if force else " again; its records were out of date"
-                self.resource.log_information(f"published {self._server().full_name} in the DNS{again}")
+        if self._publishes:
+            with self._publisher() as publisher:
+                published = force or not publisher.is_current(self._refused)
+                if published:
+                    for warning in publisher.publish():
+                        self.resource.log_warning(warning)
+                    again = "" if force else " again; its records were out of date"
+                    self.resource.log_information(f"published {self._server().full_name} in the DNS{again}")
+                    self._refused = publisher.refused if self._secure else {}
             taken = publisher.taken_aliases
+        else:
+            self._refused = {}
         self.resource.clear_warning("dns")
+        if self._refused:
+            self.resource.raise_warning("records", "; ".join(self._refused.values()))
+        else:
+            self.resource.clear_warning("records")
         if taken:
             self.resource.raise_warning("aliases", f"an alias is not published: {'; '.join(taken.values())}")
         else:
@@ -301,8 +391,9 @@ class NetworkName(ResourceType):
     def _check_next_name(self) -> None:
         """Raise ``name-taken`` now if the name that takes effect at the next online would be refused then."""
         try:
-            if self.resource.properties.get("DnsServers"):
-                self._publisher(self._configured_names()).require_free()
+            if self._publishes:
+                with self._publisher(self._configured_names()) as publisher:
+                    publisher.require_free()
         except ClusterError as error:
             if error.code == "name-taken":
                 raise
@@ -318,21 +409,32 @@ class NetworkName(ResourceType):
 
     def _withdraw(self) -> None:
         try:
-            for warning in self._publisher().withdraw():
-                self.resource.log_warning(warning)
+            with self._publisher() as publisher:
+                for warning in publisher.withdraw():
+                    self.resource.log_warning(warning)
         except ClusterError as error:
             self.resource.log_warning(f"{self._server().full_name} was not removed from the DNS: {error.message}")
 
-    def _publisher(self, names: tuple[str, str] | None = None) -> Publisher:
-        from clussvc.resources.types.network.dns.publisher import Publisher
+    @contextlib.contextmanager
+    def _publisher(self, names: tuple[str, str] | None = None) -> Iterator[Publisher]:
+        from clussvc.resources.types.network.dns import discovery, gss_tsig, publisher, secure_publisher
 
-        return Publisher(
-            self._server(names),
-            servers=[found for text in self._texts("DnsServers") if (found := parse_server(text)) is not None],
-            key=parse_tsig_key(text_property(self.resource, "TsigKey")),
-            ttl_s=int(text_property(self.resource, "HostRecordTTL") or 1200),
-            is_owner=lambda: self._withdrawing or (not self._stopping.is_set() and self.resource.may_serve),
-        )
+        wanted = self._server(names)
+        servers = [found for text in self._texts("DnsServers") if (found := parse_server(text)) is not None]
+        ttl_s = int(text_property(self.resource, "HostRecordTTL") or 1200)
+        if not self._secure:
+            key = parse_tsig_key(text_property(self.resource, "TsigKey"))
+            yield publisher.Publisher(wanted, servers=servers, key=key, ttl_s=ttl_s, is_owner=self._may_update)
+            return
+        keytab = Keytab(self.resource, text_property(self.resource, "Keytab"), wanted.name)
+        servers = servers or discovery.find_servers(wanted.suffix)
+        try:
+            with contextlib.closing(gss_tsig.Session(keytab, private_run_directory(self.resource))) as session:
+                yield secure_publisher.SecurePublisher(
+                    wanted, servers=servers, session=session, ttl_s=ttl_s, is_owner=self._may_update
+                )
+        except OSError as error:
+            raise ClusterError("dns-failed", f"the files for a secure update cannot be written: {error}") from error
 
     def _configured_names(self) -> tuple[str, str]:
         return text_property(self.resource, "Name"), text_property(self.resource, "DnsSuffix")

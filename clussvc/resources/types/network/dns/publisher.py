@@ -12,7 +12,7 @@ owner has made one of its own.
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from ipaddress import ip_address
 from typing import Final, TypeVar
@@ -24,6 +24,7 @@ from dns.update import UpdateMessage
 from clussvc.model.errors import ClusterError
 from clussvc.resources.dns_records import OWNER_PREFIX, REVISION_PREFIX, DnsRecord, VirtualServer, quoted, reverse_name
 from clussvc.resources.types.network.dns.zones import Zones
+from clussvc.resources.types.network.keytab import NO_IDENTITY
 
 TAKEN: Final = "name-taken"
 """Error code for a name that belongs to someone else."""
@@ -49,6 +50,8 @@ class Publisher:
         self._is_owner = is_owner
         self.taken_aliases: dict[str, str] = {}
         """The aliases that the last call left out because they are in use, each with a message."""
+        self.refused: dict[str, str] = {}
+        """The other extras that the last ``publish`` could not write, each with a message."""
         self._wanted = wanted
         self._zones = [Zones(address, port, key) for address, port in servers]
         self._ttl_s = ttl_s
@@ -60,9 +63,12 @@ class Publisher:
         """
         return self._on_any_server(self._publish)
 
-    def is_current(self) -> bool:
-        """Return whether the server has the records that ``publish`` would write. Raises ClusterError."""
-        return self._on_any_server(self._is_current)
+    def is_current(self, ignored: Collection[str] = ()) -> bool:
+        """Return whether the server has the records that ``publish`` would write, apart from the ``ignored`` extras.
+
+        Raises ClusterError.
+        """
+        return self._on_any_server(lambda zones: self._is_current(zones, ignored))
 
     def require_free(self) -> None:
         """Raise ClusterError ``name-taken`` if ``publish`` would. Changes nothing."""
@@ -78,7 +84,7 @@ class Publisher:
             try:
                 return work(zones)
             except ClusterError as error:
-                if error.code in (TAKEN, NOT_OWNER):
+                if error.code in (TAKEN, NOT_OWNER, NO_IDENTITY):
                     raise
                 errors.append(error.message)
             except DNSException as error:
@@ -89,20 +95,16 @@ class Publisher:
         name = self._wanted.full_name
         zone = zones.zone_of(name)
         for _ in range(3):
+            self.refused = {}
             update = zones.update(zone)
             mark, had = self._require_ours(zones, update)
             if not update.prerequisite:
-                update.absent(_absolute(name))
+                update.absent(absolute(name))
             wanted, free = self._without_taken_aliases(zones, zone)
             for owner in free:
-                update.absent(_absolute(owner))
-            self._clear(update, mark, [extra for extra in had if extra not in wanted.extras])
+                update.absent(absolute(owner))
             marked = replace(wanted, revision=secrets.token_hex(8))
-            for record in (*marked.own_records(), *self._forward(wanted.extras)):
-                if record.exclusive and record.owner != name:
-                    update.delete(_absolute(record.owner), record.kind)
-                update.add(_absolute(record.owner), self._ttl_s, record.kind, record.text)
-            answer = self._send(zones, update)
+            answer = self._write(zones, update, mark, marked, [extra for extra in had if extra not in wanted.extras])
             if answer == Rcode.NOERROR:
                 return self._reverse(zones, had)
             if answer == Rcode.YXDOMAIN:
@@ -110,7 +112,26 @@ class Publisher:
                 self._require_free(zones, zone)
         raise ClusterError("dns-failed", f"the records of {name} keep being changed by another client", retryable=True)
 
-    def _is_current(self, zones: Zones) -> bool:
+    def _write(
+        self, zones: Zones, update: UpdateMessage, mark: str, marked: VirtualServer, stale: Collection[str]
+    ) -> Rcode:
+        """Replace the records under ``mark`` by those of ``marked``. ``update`` holds the prerequisites."""
+        self._clear(update, mark, stale)
+        self._add(update, (*marked.own_records(), *self._forward(marked.extras)))
+        return self._send(zones, update)
+
+    def _erase(self, zones: Zones, update: UpdateMessage, mark: str, had: Collection[str]) -> Rcode:
+        """Delete the records under ``mark``. ``update`` holds the prerequisites."""
+        self._clear(update, mark, had)
+        return self._send(zones, update)
+
+    def _add(self, update: UpdateMessage, records: Iterable[DnsRecord]) -> None:
+        for record in records:
+            if record.exclusive and record.owner != self._wanted.full_name:
+                update.delete(absolute(record.owner), record.kind)
+            update.add(absolute(record.owner), self._ttl_s, record.kind, record.text)
+
+    def _is_current(self, zones: Zones, ignored: Collection[str]) -> bool:
         name = self._wanted.full_name
         zone = zones.zone_of(name)
         mark, had = self._require_ours(zones, zones.update(zone))
@@ -118,8 +139,8 @@ class Publisher:
         addresses = {ip_address(text) for kind in ("A", "AAAA") for text in zones.read(name, kind)}
         if not mark or had != list(wanted.extras) or addresses != set(map(ip_address, wanted.addresses)):
             return False
-        records = (record for extra in wanted.extras for record in wanted.records_of(extra))
-        return all(_has_record(zones, record) for record in records)
+        records = (record for extra in wanted.extras if extra not in ignored for record in wanted.records_of(extra))
+        return all(has_record(zones, record) for record in records)
 
     def _require_free(self, zones: Zones, zone: str) -> None:
         """Raise ``name-taken`` unless the name is unused or ours."""
@@ -144,6 +165,7 @@ class Publisher:
 
     def _send(self, zones: Zones, update: UpdateMessage) -> Rcode:
         """Send an update if this node is still the owner. Its prerequisites were then all read during its ownership."""
+        zones.prepare()
         if not self._is_owner():
             raise ClusterError(NOT_OWNER, f"this node no longer owns {self._wanted.full_name}")
         return zones.send(update)
@@ -153,8 +175,7 @@ class Publisher:
         mark, had = self._require_ours(zones, update)
         if not mark:
             return ()
-        self._clear(update, mark, had)
-        if self._send(zones, update) != Rcode.NOERROR:
+        if self._erase(zones, update, mark, had) != Rcode.NOERROR:
             return (f"the records of {self._wanted.full_name} were changed in the meantime, and are not removed",)
         return self._reverse(zones, had, gone=True)
 
@@ -173,23 +194,23 @@ class Publisher:
         if not mark and not (addresses and addresses <= {*self._wanted.addresses}):
             return "", []
         if not found["TXT"]:
-            update.absent(_absolute(name), "TXT")
+            update.absent(absolute(name), "TXT")
         for kind in ("TXT",) if mark else ("TXT", "A", "AAAA"):
             for text in found[kind]:
-                update.present(_absolute(name), kind, text)
+                update.present(absolute(name), kind, text)
         mark = mark or next(iter(marks), "")
         texts = mark.partition('" "')[2].removesuffix('"').split('" "')
         return mark, [each for each in texts if each and not each.startswith(REVISION_PREFIX)]
 
     def _clear(self, update: UpdateMessage, mark: str, extras: Iterable[str]) -> None:
         """Add the deletion of the name's records and of these extras to the update."""
-        name = _absolute(self._wanted.full_name)
+        name = absolute(self._wanted.full_name)
         update.delete(name, "A")
         update.delete(name, "AAAA")
         if mark:
             update.delete(name, "TXT", mark)
         for record in self._forward(extras):
-            update.delete(_absolute(record.owner), record.kind, record.text)
+            update.delete(absolute(record.owner), record.kind, record.text)
 
     def _forward(self, extras: Iterable[str]) -> list[DnsRecord]:
         there = [extra for extra in extras if reverse_name(extra) is None]
@@ -204,23 +225,25 @@ class Publisher:
             try:
                 update = zones.update(zones.zone_of(record.owner))
                 if extra in extras:
-                    update.replace(_absolute(record.owner), self._ttl_s, record.kind, record.text)
+                    update.replace(absolute(record.owner), self._ttl_s, record.kind, record.text)
                 else:
-                    update.delete(_absolute(record.owner), record.kind, record.text)
+                    update.delete(absolute(record.owner), record.kind, record.text)
                 self._send(zones, update)
             except ClusterError as error:
                 errors.append(f"the PTR record of {extra} was not changed: {error.message}")
+                if extra in extras:
+                    self.refused[extra] = errors[-1]
         return tuple(errors)
 
 
 def _exists(zones: Zones, zone: str, name: str) -> bool:
     """Test for a name with an empty update, since a query would also be answered from a wildcard."""
     update = zones.update(zone)
-    update.absent(_absolute(name))
+    update.absent(absolute(name))
     return zones.send(update) == Rcode.YXDOMAIN
 
 
-def _has_record(zones: Zones, record: DnsRecord) -> bool:
+def has_record(zones: Zones, record: DnsRecord) -> bool:
     """Return whether the server has the record. A reverse zone that the server does not hold counts as correct."""
     if record.owner.endswith(".arpa"):
         try:
@@ -238,5 +261,6 @@ def _taken(zones: Zones, name: str) -> str:
     )
 
 
-def _absolute(name: str) -> str:
+def absolute(name: str) -> str:
+    """Add the final dot to a name."""
     return f"{name}."

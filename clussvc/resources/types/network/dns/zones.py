@@ -59,12 +59,18 @@ class Zones:
         """Create an empty update for a zone."""
         return UpdateMessage(zone, keyring=self._key)
 
+    def prepare(self) -> None:
+        """Do the slow work that an update needs in advance. Raises ClusterError."""
+
     def send(self, update: UpdateMessage) -> Rcode:
         """Send an update. Return NOERROR or the code of a failed prerequisite, and raise ClusterError otherwise."""
-        code = self._exchange(update).rcode()
+        code = self._submit(update)
         if code in (Rcode.NOERROR, Rcode.YXDOMAIN, *CHANGED):
             return code
         raise self._failed(_REFUSALS.get(code, f"answers {dns.rcode.to_text(code)}"))
+
+    def _submit(self, update: UpdateMessage) -> Rcode:
+        return self._exchange(update).rcode()
 
     def _make_query(self, name: str, kind: str) -> dns.message.Message:
         question = dns.message.make_query(name, kind, flags=0)
