@@ -6,6 +6,7 @@ module. Guides that share a lab are adjacent in ``GUIDES``, but each can also ru
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -18,6 +19,10 @@ class Guide:
     """One page and the way to run it."""
 
     page: str
+    section: str = ""
+    """The heading of the one section to run. By default the whole page is run."""
+    without: str = ""
+    """The heading of a section that another guide runs."""
     after: Guide | None = None
     """The guide whose result this one builds on. Without one, it gets a new lab."""
     needs: tuple[str, ...] = ()
@@ -35,6 +40,17 @@ class Guide:
     @property
     def path(self) -> Path:
         return DOCS / self.page
+
+    @property
+    def text(self) -> str:
+        """The page, with empty lines in place of the sections that are not run."""
+        parts = re.split(r"(?m)^(?=## )", self.path.read_text())
+        headings = [part.partition("\n")[0].removeprefix("## ") for part in parts]
+        assert {self.section, self.without} - {""} <= set(headings), f"{self.page} has no such section"
+        return "".join(
+            part if self.section in ("", heading) and self.without != heading else "\n" * part.count("\n")
+            for heading, part in zip(headings, parts, strict=True)
+        )
 
     @property
     def root(self) -> Guide:
@@ -158,6 +174,7 @@ GUIDES = (
     ),
     on_quickstart(
         "how-to/dns-names.md",
+        without="Secure updates in Active Directory",
         needs=("named", "tsig-keygen", "dig", "kadmin.local", "krb5kdc"),
         setup=run("NODE4", "sh $FILES/dns-server") + run("NODE1", "sh $FILES/kerberos-realm"),
         substitutions={

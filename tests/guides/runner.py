@@ -87,7 +87,7 @@ class Runner:
         try:
             self._prepare(guide)
             self._saved = {}
-            for step in (*parse(guide.setup), *parse(guide.path.read_text()), *parse(guide.cleanup)):
+            for step in (*parse(guide.setup), *parse(guide.text), *parse(guide.cleanup)):
                 self._run_step(guide, step)
         except BaseException:
             self._print_events()

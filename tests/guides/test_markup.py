@@ -32,7 +32,7 @@ def test_every_how_to_and_operations_page_is_run():
 
 @each_guide
 def test_every_command_block_is_run_or_has_a_reason(guide):
-    steps = parse(guide.path.read_text())
+    steps = parse(guide.text)
 
     assert all(step.commands and (step.machines or step.skip_reason) for step in steps)
     assert any(step.checks.expect for step in steps) or any(step.checks.reject for step in steps)
@@ -40,7 +40,7 @@ def test_every_command_block_is_run_or_has_a_reason(guide):
 
 @each_guide
 def test_every_substitution_is_used(guide):
-    commands = "\n".join(command for step in parse(guide.path.read_text()) for command in step.commands)
+    commands = "\n".join(command for step in parse(guide.text) for command in step.commands)
 
     assert [old for old in guide.substitutions if old not in commands] == []
 

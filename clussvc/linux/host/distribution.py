@@ -39,11 +39,13 @@ _FAMILIES: Final[Mapping[str, Family]] = {
 }
 _COLUMNS: Final = (Family.RHEL, Family.FEDORA, Family.SUSE)
 _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
+    "bind9-dnsutils": ("bind-utils", "bind-utils", "bind-utils"),
     "cryptsetup-bin": ("cryptsetup", "cryptsetup", "cryptsetup"),
     "dmsetup": ("device-mapper", "device-mapper", "device-mapper"),
     "fence-agents": ("fence-agents-all", "fence-agents-all", "fence-agents-all"),
     "iproute2": ("iproute", "iproute", "iproute2"),
     "kea-dhcp4-server": ("kea", "kea", "kea"),
+    "krb5-user": ("krb5-workstation", "krb5-workstation", "krb5-client"),
     # SUSE names the library's package after its soname, which differs by release. The utilities depend on it.
     "libiscsi7": ("libiscsi", "libiscsi", "libiscsi-utils"),
     "libnss-winbind": ("samba-winbind-modules", "samba-winbind-modules", "samba-winbind-libs"),
