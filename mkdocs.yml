@@ -187,6 +187,7 @@ nav:
           - decisions/mirrored-disk.md
           - decisions/checking-changes.md
           - decisions/networks.md
+          - decisions/secure-dns-updates.md
           - decisions/cloud-providers.md
           - decisions/load-balancing-host.md
           - decisions/load-balancing-convergence.md
