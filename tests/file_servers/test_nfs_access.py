@@ -113,7 +113,6 @@ def test_settings_take_effect(site):
         ("Settings", "MDCACHE.Dir_Chunk=many", "Dir_Chunk"),
         ("Settings", "LOG.COMPONENTS.NOTHING=INFO", "NOTHING"),
         ("Settings", "EXPORT_DEFAULTS.Attr_Expiration=1", "Attr_Expiration"),
-        ("Settings", "DIRECTORY_SERVICES.Nothing=1", "Unknown"),
         ("Settings", "NFS_KRB5.Nothing=1", "Nothing"),
         ("Settings", "NFS_IP_NAME.Nothing=1", "Nothing"),
         ("ShareSettings", "data:MaxRead=1", "MaxRead"),

@@ -158,7 +158,8 @@ def look_up(name: str) -> Answer:
 
 
 def _look_up_netgroup(name: str) -> Answer:
-    system, hosts = ctypes.CDLL(None), []
+    system = ctypes.CDLL(None)
+    hosts: list[str] = []
     host, user, domain = ctypes.c_char_p(), ctypes.c_char_p(), ctypes.c_char_p()
     with _NETGROUP_LOCK:
         exists = system.setnetgrent(name.encode())

@@ -47,16 +47,16 @@ def check_settings(trial: Trial, properties: ServerProperties) -> list[str]:
     argv = [PROGRAM, "-F", "-L", str(folder / "log"), "-f", str(trial.write("ganesha.conf", configuration))]
     done = trial.run([*IN_EMPTY_NETWORK, *WITHOUT_IPV6, *argv, "-p", str(folder / "pid")], environment=WITHOUT_BUS)
     log = (folder / "log").read_text(errors="replace") if (folder / "log").exists() else ""
-    lines, problems = configuration.splitlines(), {}
+    lines, problems = configuration.splitlines(), []
     for number, text in re.findall(r"Config File \(.*?:(\d+)\): (.*)", log):
         line = lines[min(int(number), len(lines)) - 1].strip().rstrip(";")
         if not _SUMMARIES.search(text) and "Allow_Set_Io_Flusher_Fail" not in text:
-            problems[f"Ganesha rejects '{line}': {text.strip()}; see ganesha-config(8)"] = None
+            problems.append(f"Ganesha rejects '{line}': {text.strip()}; see ganesha-config(8)")
     if not problems and not re.search(r"Cannot bind|Error binding", log):
         if ":FATAL :" not in log or not re.search(r":(CONFIG|INIT|NFS STARTUP) :CRIT :", log):
             raise ClusterError(CANNOT_CHECK, f"{PROGRAM} did not start for a check: {done.output or last_error(log)}")
         return [f"Ganesha rejects the settings: {last_error(log)}"]
-    return list(problems)
+    return list(dict.fromkeys(problems))
 
 
 def last_error(log: str) -> str:

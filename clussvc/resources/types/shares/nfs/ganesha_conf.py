@@ -87,7 +87,8 @@ def _server_blocks(instance: Instance, properties: ServerProperties) -> dict[str
         "RecoveryRoot": f'"{instance.state}"',
         "Only_Numeric_Owners": True,
     }
-    blocks = {"NFS_CORE_PARAM": core, "NFSV4": version4, "NFS_IP_NAME": {"Expiration_Time": NAME_CACHE_S}}
+    blocks = {"NFS_CORE_PARAM": core, "NFSV4": version4}
+    blocks["NFS_IP_NAME"] = {"Expiration_Time": NAME_CACHE_S}
     if properties.version3:
         core |= {"MNT_Port": MOUNT_PORT, "NLM_Port": LOCK_PORT, "mount_path_pseudo": True}
     if instance.keytab is not None or properties.idmap_domain:
