@@ -125,6 +125,12 @@ class FileServerHandler(Handler):
             "alternatives": format_expression(sets) if all({*each} <= {*addresses} for each in sets) else "",
             "addresses": addresses,
             "network_names": names,
+            "shares_with_domain_accounts": sorted(
+                each.name
+                for each in config.resources.values()
+                if each.group == group.id and "\\" in str(each.private.get("Security", ""))
+                if any(one.name == server.name for one in providers_of(config, each, self.access.node_id()))
+            ),
             "values": {
                 each.name: server.private[each.name] for each in domains.PROPERTIES if each.name in server.private
             },

@@ -56,6 +56,8 @@ def join(invocation: Invocation, session: Session, server: Server) -> Screen:
         _change_and_wait(session, "restart", name)
     elif name and name not in running and server["name"] in running:
         _change_and_wait(session, "online", name)
+    for restarted in sorted(running):
+        _wait(session, "resource online", restarted)
     for note in result["notes"]:
         session.note(note)
     if server["name"] not in running:
@@ -70,6 +72,9 @@ def leave(invocation: Invocation, session: Session, server: Server) -> Screen:
     record = run_job(session, server, "record")
     if not record["joined"] and not server["values"].get("Domain"):
         return common.done(f"'{server['name']}' is not in a domain.")
+    if shares := server["shares_with_domain_accounts"]:
+        text = f"the Security of {', '.join(map(repr, shares))} has domain accounts: replace them with local ones first"
+        raise failure(server, "accounts-in-use", text)
     names = [each["name"] for each in server["network_names"] if each["Keytab"] == server["keytab"]]
     unpublished = ["SecureUpdates", "Keytab", "DnsServers", "RequireDNS", "RequireKerberos"]
     changes: list[Change] = [("Resource", "set_private", name, [], unpublished) for name in names]
@@ -187,7 +192,10 @@ def _change_and_wait(session: Session, method: str, name: str) -> None:
     """Start, stop or restart a resource. The command itself is the administrator's consent."""
     session.on_risk = "proceed"
     session.change("Resource", method, name)
-    operation = "resource offline" if method == "offline" else "resource online"
+    _wait(session, "resource offline" if method == "offline" else "resource online", name)
+
+
+def _wait(session: Session, operation: str, name: str) -> None:
     progress, reason = common.wait_for_outcome(session, operation, name, WAIT_S)
     if progress is not WaitState.DONE:
         raise CommandFailed(5038, f"{reason} Fix that, and repeat the command.", "resource-failed")

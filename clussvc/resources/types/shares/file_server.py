@@ -11,6 +11,7 @@ time, so CTDB is not used.
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -107,11 +108,16 @@ class FileServer(ResourceType):
         server = self._server
         if server is not None and server.member is not None:
             server.member.check()
+            if server.member.smbd_is_suspect:
+                return False
         return server is not None and server.exists
 
     def is_alive(self) -> bool:
         """Check that the server replies to an SMB request."""
-        return self.looks_alive() and smb_responds(addresses(self.resource)[0])
+        server, probe = self._server, functools.partial(smb_responds, addresses(self.resource)[0])
+        if server is None or not server.exists:
+            return False
+        return probe() if server.member is None else server.member.smbd_responds(probe)
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:

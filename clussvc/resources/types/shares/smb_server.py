@@ -148,13 +148,13 @@ class SmbServer:
 
     def stop(self, resource: Resource, grace_ms: int) -> None:
         """Stop the server, or kill it if ``grace_ms`` is 0."""
+        if self.member is not None:
+            self.member.kill_winbindd()  # smbd may be waiting for it.
         if self._process is not None and grace_ms:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self._process.pid, signal.SIGTERM)
             # The main process stops its children faster than we could find them.
             self._process.wait(grace_ms)
-        if self.member is not None:
-            self.member.kill_winbindd()
         resource.stop_processes(grace_ms)
         self.remove()
 

@@ -12,7 +12,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.domains import is_address
 from clussvc.resources.types.shares.domain.tools import Tools, field
 
-ANSWER_TIMEOUT_S: Final = 8.0
+DNS_TIMEOUT_S: Final = 5.0
+ANSWER_TIMEOUT_S: Final = 6.0
 SKEW_MAX_S: Final = 300
 """The default tolerance of Kerberos."""
 AT_ONCE: Final = 4
@@ -64,7 +65,7 @@ def _published(domain: str) -> list[str]:
 
     name = f"_ldap._tcp.dc._msdcs.{domain}"
     try:
-        records = dns.resolver.Resolver().resolve(f"{name}.", "SRV", lifetime=ANSWER_TIMEOUT_S)
+        records = dns.resolver.Resolver().resolve(f"{name}.", "SRV", lifetime=DNS_TIMEOUT_S)
     except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
         problem = f"the DNS has no record {name}: check the name of the domain, and use the domain's DNS servers"
     except (dns.exception.DNSException, OSError):

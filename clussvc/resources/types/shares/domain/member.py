@@ -13,7 +13,8 @@ import shlex
 import signal
 import socket
 import sys
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -94,6 +95,7 @@ class Member:
         self.smb_lines = record.smb_lines(controllers)
         self._smbd: Process | None = None
         self._supervisor: Process | None = None
+        self._silent_since_s: float | None = None
 
     def start_smbd(self, argv: Sequence[str]) -> Process:
         """Start smbd in the server's namespace. It starts before winbindd, so that it cannot wait for the domain."""
@@ -132,6 +134,30 @@ class Member:
                 self._resource.raise_warning(subject, findings[subject])
             else:
                 self._resource.clear_warning(subject)
+
+    def smbd_responds(self, probe: Callable[[], bool]) -> bool:
+        """Run the health check of smbd, which does not answer while it waits for winbindd and a dead controller.
+
+        A timeout therefore counts only if it repeats after winbindd was found not to be waiting.
+        """
+        suspect = self.smbd_is_suspect
+        try:
+            responds = probe()
+        except TimeoutError:
+            if suspect:
+                raise
+            self._silent_since_s = time.monotonic()
+            return True
+        self._silent_since_s = None
+        return responds
+
+    @property
+    def smbd_is_suspect(self) -> bool:
+        """Whether smbd has failed to answer, and a later check has found that winbindd is not waiting."""
+        with contextlib.suppress(OSError, ValueError):
+            settled_s = float((self.tools.private / supervisor.SETTLED_AT).read_text())
+            return self._silent_since_s is not None and settled_s > self._silent_since_s
+        return False
 
     def kill_winbindd(self) -> None:
         """Kill the supervisor and winbindd. Samba changes the secrets and the ID mapping in transactions."""

@@ -3,6 +3,9 @@
 It belongs to the resource, so it is frozen and killed with smbd. Whatever waits for a domain controller waits here, and
 not in a health check. Its findings go to a file in the run directory, which the resource turns into warnings.
 
+While no controller answers, winbindd runs in an empty network namespace. It then fails at once instead of waiting for
+minutes, which would hold up smbd and every login, also those with a Kerberos ticket that need no controller.
+
     python -m clussvc.resources.types.shares.domain.supervisor RUN_DIRECTORY STATE_FOLDER [CONTROLLER...]
 """
 
@@ -21,14 +24,23 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.process.tree import descendants, list_processes
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.shares.domain import keytab, membership
 from clussvc.resources.types.shares.domain.controllers import Controller, find_controller, require_same_time
-from clussvc.resources.types.shares.domain.tools import Tools, last_line
+from clussvc.resources.types.shares.domain.tools import TIMED_OUT, Tools, last_line
 
 FINDINGS: Final = "findings.json"
 SUBJECTS: Final = ("winbind", "keytab", "domain")
-CHECK_INTERVAL_S: Final = 30.0
+SETTLED_AT: Final = "settled-at"
+"""The file with the time, on the monotonic clock, at which the last check began that found winbindd not
+waiting for the domain: it was connected, rejected or isolated.
+"""
+CHECK_INTERVAL_S: Final = 20.0
+PING_TIMEOUT_S: Final = 2.0
+PINGS_MAX: Final = 10
+PING_PAUSE_S: Final = 0.5
+"""A winbindd that is starting gets this many attempts to answer, and this pause between them."""
 RETRY_INTERVAL_S: Final = 5.0
 KEYTAB_INTERVAL_S: Final = 0.5
 STEADY_S: Final = 5.0
@@ -72,7 +84,8 @@ class Supervisor:
         self._secrets: keytab.Secrets | None = None
         self._confirmed: keytab.Secrets | None = None
         """The secrets whose key version a controller has reported."""
-        self._unanswered = 0
+        self._isolated = False
+        """Whether winbindd is to run without a network."""
 
     def run(self) -> None:
         """Run until the process is killed."""
@@ -103,18 +116,31 @@ class Supervisor:
     def _run_winbindd(self) -> None:
         argv = ["winbindd", "--foreground", "--no-process-group", f"--configfile={self._tools.settings}"]
         argv.append(f"--option=log file={self._state}/log.winbindd")
-        self._winbindd = process = subprocess.Popen(argv, stdin=subprocess.DEVNULL)
+        with self._lock:
+            prefix = ["unshare", "--net"] if self._isolated else []
+            self._winbindd = process = subprocess.Popen(prefix + argv, stdin=subprocess.DEVNULL)
         try:
             status = process.wait(STEADY_S)
         except subprocess.TimeoutExpired:
             self._report("winbind", "")
-            print(f"winbindd exited with status {process.wait()}, and is restarted", flush=True)
+            process.wait()
             return
-        raise ClusterError(
-            "start-failed",
-            f"winbindd exited with status {status} right after its start, so domain users cannot log in: see "
-            f"{self._state}/log.winbindd",
-        )
+        if process is self._winbindd:
+            raise ClusterError(
+                "start-failed",
+                f"winbindd exited with status {status} right after its start, so domain users cannot log in: see "
+                f"{self._state}/log.winbindd",
+            )
+
+    def _restart_winbindd(self, *, isolated: bool) -> None:
+        with self._lock:
+            process, self._winbindd, self._isolated = self._winbindd, None, isolated
+            if process is None or process.poll() is not None:
+                return
+            # A child that waits for a controller would not notice that its parent is gone.
+            for pid in descendants(list_processes(), [process.pid]):
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
 
     def _keep_keytab(self) -> None:
         status = (self._state / "private/secrets.tdb").stat()
@@ -124,27 +150,45 @@ class Supervisor:
             self._secrets_seen = None if 0 <= time.time() - status.st_mtime < 1 else seen
 
     def _check_domain(self) -> None:
-        self._replace_hung_winbindd()
+        begin_s, was_isolated, is_settled = time.monotonic(), self._isolated, True
         try:
-            controller = find_controller(self._tools, self._member.domain, self._controllers)
+            controller = self._reach_domain()
             require_same_time(self._tools, controller)
             check_trust(self._tools, self._member, controller)
         except ClusterError as error:
-            if error.code == "controller-down" or error.code == "domain-not-found":
+            if error.code in ("controller-down", "domain-not-found"):
+                is_settled = was_isolated and self._isolated
                 message = f"{error.message}. The server keeps running, but new logins of domain users may fail"
                 raise ClusterError(error.code, message) from None
             raise
+        finally:
+            if is_settled:
+                replace_file(self._tools.private / SETTLED_AT, str(begin_s).encode())
         if self._secrets is not None and self._secrets.unfinished:
             self._tools.run("wbinfo", "--change-secret")
         if self._secrets != self._confirmed:
             self._confirmed = keytab.refresh(self._tools, self._state, self._member, controller=controller.name)
 
-    def _replace_hung_winbindd(self) -> None:
-        process = self._winbindd
-        self._unanswered = self._unanswered + 1 if self._tools.run("wbinfo", "--ping").status else 0
-        if self._unanswered >= 3 and process is not None:
-            self._unanswered = 0
-            process.kill()
+    def _reach_domain(self) -> Controller:
+        """Return a controller that answers, and give winbindd a network only while there is one."""
+        try:
+            controller = find_controller(self._tools, self._member.domain, self._controllers)
+        except ClusterError:
+            # If only the DNS is down, winbindd may still have its connection.
+            if not self._isolated and self._tools.run("wbinfo", "--ping-dc", timeout_s=PING_TIMEOUT_S).status:
+                self._restart_winbindd(isolated=True)
+            raise
+        if self._isolated:
+            self._tools.net("cache", "flush")  # Samba remembers failed connections for a minute.
+            self._restart_winbindd(isolated=False)
+        for _ in range(PINGS_MAX):
+            status = self._tools.run("wbinfo", "--ping").status
+            if not status:
+                break
+            if status == TIMED_OUT:
+                self._restart_winbindd(isolated=False)
+            time.sleep(PING_PAUSE_S)
+        return controller
 
 
 def main(directory: str, state: str, *controllers: str) -> None:

@@ -1,0 +1,94 @@
+"""The rules of a domain membership that need no domain controller."""
+
+from dataclasses import replace
+
+import pytest
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources import domains
+from clussvc.resources.types.shares.domain import joining, keytab, membership
+from clussvc.resources.types.shares.domain.membership import Membership
+from clussvc.resources.types.shares.file_server import FileServer
+
+JOINED = {"Domain": "ad.example.com", "ComputerName": "FS1"}
+MEMBER = Membership(domain="ad.example.com", workgroup="AD", computer="FS1", mapping=domains.settings_of({}).mapping)
+
+
+@pytest.mark.parametrize(
+    ("values", "text"),
+    [
+        ({"Domain": "AD"}, "full DNS name"),
+        ({"Domain": "ad.example.com\n[x]"}, "full DNS name"),
+        ({"ComputerName": "A234567890123456"}, "can have 15"),
+        ({"ComputerName": "fs1.ad"}, "without a domain"),
+        ({"ComputerName": "FS*)(x"}, "without a domain"),
+        ({"DomainControllers": ("dc1 %u",)}, "addresses or host names"),
+        ({"IdMapping": "hash"}, "one of rid, ad"),
+        ({"IdRange": "0-100"}, "first and the last ID"),
+        ({"IdRange": "9-5"}, "first and the last ID"),
+        ({"IdRange": "1000000-2000000"}, "overlaps"),
+    ],
+)
+def test_bad_settings_are_refused(values, text):
+    (problem,) = FileServer.check(values)
+    assert text in problem
+
+
+@pytest.mark.parametrize(
+    ("changed", "allowed"),
+    [
+        ({"Domain": "AD.Example.com.", "ComputerName": "fs1"}, True),
+        ({"OtherIdRange": "2000000-3999999"}, True),
+        ({"IdRange": "1000001-1999999"}, False),
+        ({"IdRange": "1000000-1500000"}, False),
+        ({"OtherIdRange": "3000-7999"}, False),
+        ({"IdMapping": "ad"}, False),
+        ({"ComputerName": "FS2"}, False),
+        ({"Domain": "other.example.com"}, False),
+    ],
+)
+def test_only_changes_that_keep_the_account_and_its_ids_are_allowed(changed, allowed):
+    assert allowed != bool(list(membership.conflicts(MEMBER, domains.settings_of(JOINED | changed))))
+
+
+def test_another_domain_does_not_silently_inherit_the_files(tmp_path):
+    other = domains.settings_of(JOINED | {"Domain": "other.example.com"})
+    MEMBER.save(tmp_path)
+    with pytest.raises(ClusterError, match="leave"):
+        joining.planned(tmp_path, other, remap_ids=True)
+
+    replace(MEMBER, joined=False).save(tmp_path)
+    with pytest.raises(ClusterError, match="--remap-ids"):
+        joining.planned(tmp_path, other, remap_ids=False)
+    assert joining.planned(tmp_path, other, remap_ids=True).domain == other.domain
+
+
+def test_settings_cannot_replace_the_id_mapping():
+    settings = ("Idmap Config ad:range = 1-2", "idmap config OTHER : range = 3-4")
+    assert len(list(membership.overriding_settings({"Settings": settings}, "AD"))) == 1
+
+
+def password(name: str, byte: str, indent: str = "    ") -> str:
+    row = " ".join([byte] * 8)
+    return (
+        f"{indent}{name} : *\n{indent}    cleartext_blob : DATA_BLOB length=16\n[0000] {row}   {row}   ........ ........\n"
+        f"{indent}        keytype : 0x00000012 (18)\n{indent}        value : DATA_BLOB length=32\n"
+        f"[0000] {row}   {row}   AA AA .. ........\n[0010] {row}   {row}   ........ ........\n"
+    )
+
+
+def test_the_keys_of_an_unfinished_change_are_not_current():
+    dump = (
+        "    password_changes : 0x000000000000000a (10)\n    next_change : *\n"
+        + password("password", "03", " " * 8)
+        + password("password", "02")
+        + password("old_password", "01")
+        + "    older_password : NULL\n"
+    )
+
+    secrets = keytab.parse_secrets(dump)
+
+    assert (secrets.changes, secrets.unfinished) == (10, True)
+    assert secrets.keys == (((18, b"\2" * 32),), ((18, b"\1" * 32),))
+    assert "\\x02" not in repr(secrets)
+    assert keytab.parse_secrets("Unable to fetch the information") is None
