@@ -46,7 +46,8 @@ class Zones:
             for found in (*answer.answer, *answer.authority):
                 if found.rdtype == dns.rdatatype.SOA:
                     return found.name.to_text()
-        raise self._failed(f"is not authoritative for {name}")
+        remedy = "; create the reverse zone, or set PublishPTRRecords=0" if name.endswith(".arpa") else ""
+        raise self._failed(f"is not authoritative for {name}{remedy}")
 
     def read(self, name: str, kind: str) -> list[str]:
         """Return the records of that type as text. Raises ClusterError."""
