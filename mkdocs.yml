@@ -75,6 +75,7 @@ nav:
           - postgresql/upgrades.md
       - Services:
           - how-to/file-server.md
+          - how-to/active-directory.md
           - how-to/windows-clients.md
           - how-to/samba-settings.md
           - how-to/nfs.md
@@ -185,6 +186,7 @@ nav:
           - decisions/shared-disks.md
           - decisions/multipath.md
           - decisions/mirrored-disk.md
+          - decisions/domain-membership.md
           - decisions/checking-changes.md
           - decisions/networks.md
           - decisions/secure-dns-updates.md

@@ -43,6 +43,7 @@ _ALIASES: Final = {
     **{word: spec.name for word, spec in OBJECT_KEYWORDS.items() if spec.name in COMMANDS},
     "resourcetype": "type",
     "restype": "type",
+    "fileserver": "file-server",
     **{f"{word}s": word for word in ("log", "notification", "type", "template")},
     "event": "events",
 }

@@ -71,7 +71,8 @@ def test_settings_cannot_replace_the_id_mapping():
 def password(name: str, byte: str, indent: str = "    ") -> str:
     row = " ".join([byte] * 8)
     return (
-        f"{indent}{name} : *\n{indent}    cleartext_blob : DATA_BLOB length=16\n[0000] {row}   {row}   ........ ........\n"
+        f"{indent}{name} : *\n{indent}    cleartext_blob : DATA_BLOB length=16\n"
+        f"[0000] {row}   {row}   ........ ........\n"
         f"{indent}        keytype : 0x00000012 (18)\n{indent}        value : DATA_BLOB length=32\n"
         f"[0000] {row}   {row}   AA AA .. ........\n[0010] {row}   {row}   ........ ........\n"
     )

@@ -1,0 +1,22 @@
+"""The guide from a domain and two machines to a share."""
+
+from tests.guides.catalog import DISK_FILES, DISK_NEEDS, TOLERANT_TIMING, Guide, run
+from tests.lab.domain_controller import PASSWORD, new_domain_lab
+
+GUIDES = (
+    Guide(
+        page="how-to/active-directory.md",
+        needs=(*DISK_NEEDS, "smbd", "smbclient", "samba", "winbindd", "kinit", "nsupdate"),
+        setup=new_domain_lab("--nodes 2")
+        + run("NODE1", "truncate -s 64M /srv/shared/files-disk", "mkdir /srv/shared/witness"),
+        substitutions=DISK_FILES
+        | TOLERANT_TIMING
+        | {
+            "/mnt/witness": "/srv/shared/witness",
+            # Nobody is there to answer a password prompt.
+            "cluster file-server join": f"echo {PASSWORD} | cluster file-server join",
+            "cluster file-server leave": f"echo {PASSWORD} | cluster file-server leave",
+            "kinit ": f"echo {PASSWORD} | kinit ",
+        },
+    ),
+)
