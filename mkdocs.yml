@@ -104,6 +104,7 @@ nav:
           - how-to/two-sites.md
           - how-to/fencing.md
           - how-to/networks.md
+          - how-to/reset-connections.md
           - how-to/probe-port.md
           - how-to/bgp.md
           - how-to/clouds.md
@@ -201,5 +202,6 @@ nav:
           - decisions/secrets.md
           - decisions/console.md
           - decisions/netlink.md
+          - decisions/reset-connections.md
           - decisions/nfs-version-3.md
           - decisions/libraries.md
