@@ -79,6 +79,7 @@ nav:
           - how-to/windows-clients.md
           - how-to/samba-settings.md
           - how-to/nfs.md
+          - how-to/import-file-server.md
           - how-to/other-servers.md
           - how-to/virtual-machines.md
           - how-to/distributed-transactions.md

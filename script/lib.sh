@@ -173,6 +173,7 @@ missing_for_file_servers() {
         nft:nftables \
         rpc.statd:nfs-common \
         rpcinfo:rpcbind \
+        rsync:rsync \
         setfacl:acl \
         smbclient:smbclient \
         smbd:samba \

@@ -47,6 +47,8 @@ def translate(exports: Sequence[Export], plan: Plan) -> None:
         values["FurtherShares"] = [f"{each.name}={each.path}" for each in shares[1:]]
     values["ShareAccess"] = [" ".join((each.name, *each.entries)) for each in shares]
     values["Versions"] = ["3", "4"] if _is_safe_in_version3(shares, plan) else ["4"]
+    if "3" in values["Versions"]:
+        plan.steps.append("NFS version 3 needs port 111: stop rpcbind on every node, or set Versions=4.")
     if any(re.search(r"sec=[\w:]*krb5", entry) for each in shares for entry in each.entries):
         values["Keytab"] = KEYTAB
         keytab = PurePosixPath(plan.destination.mount_point, KEYTAB)

@@ -143,7 +143,8 @@ def _encryption(share: Section, server: Section, values: Properties, findings: F
     where = share.place("server smb encrypt")
     if (own, general) in (("required", "off"), ("off", "required")):
         raise Untranslatable(where, "server smb encrypt contradicts that of [global]; remove one of them")
-    if "required" in (own, general) and values.pop("Guest", None):
+    if "required" in (own, general) and "Guest" in values:
+        del values["Guest"]
         findings.note(share.place("guest ok"), f"[{share.name}] requires encryption, which guests cannot use")
     if own == "required" != general:
         values["EncryptData"] = "1"
