@@ -100,6 +100,8 @@ class NlbHost:
         """When the service read the newest facts that have arrived."""
         self.resumption = Resumption()
         self._count_ms = 0
+        self._countable_ms = 0
+        """The earliest time of the next count. If the flow table is slow to read, it is read less often."""
         self._warnings = host_warnings.WarningFilter()
         self.warnings: Mapping[str, str] = {}
         """The faults that have lasted long enough to be reported to the cluster, by key."""
@@ -317,7 +319,9 @@ class NlbHost:
             self._probes.tick(now)
         self._poll_clients(now)
         if now >= self._count_ms:
-            self._count_connections(now)
+            if (report := self._count_connections(now)) is not None:
+                self._handle(report)
+            self._count_ms = max(now + COUNT_INTERVAL_MS, self._countable_ms)
             faults = queries.faults(self._machine.view(now), self._config, self._probes)
             self.warnings = self._warnings.update({} if self.resumption.suspended else faults, now)
         if now >= self._channel.name_due_ms:
@@ -359,14 +363,14 @@ class NlbHost:
             self._log_event(0, "The team is complete on this node." if complete else self._team.incomplete_reason(now))
             self._apply_desired_state()
 
-    def _count_connections(self, now: int) -> None:
-        started_ms, table = boottime_ms(), self._machine.table
+    def _count_connections(self, now: int) -> NlbEvent | None:
+        started_ms, table, report = boottime_ms(), self._machine.table, None
         if table is not None and table.active:
-            self._handle(self._filter.count_connections(self._config, table))
+            report = self._filter.count_connections(self._config, table)
         else:
             self._filter.open_connections = 0
-        # If the flow table is slow to read, read it less often.
-        self._count_ms = now + max(COUNT_INTERVAL_MS, 20 * (boottime_ms() - started_ms))
+        self._countable_ms = now + 20 * (boottime_ms() - started_ms)
+        return report
 
     def _poll_clients(self, now: int) -> None:
         if not self._machine.needs_client_polling:
@@ -429,6 +433,9 @@ class NlbHost:
 
     def status(self) -> dict[str, Any]:
         """Return the reply to the query ``status``."""
+        # The last periodic count may miss the connections that keep a host draining.
+        if (now := boottime_ms()) >= self._countable_ms:
+            self._count_connections(now)
         view = self._machine.view(boottime_ms())
         return queries.status(view, self._config, self._filter, self._probes) | {
             "findings": [

@@ -46,7 +46,9 @@ def formed(directory: Path) -> Iterator[Farm]:
 
 @pytest.fixture
 def farm(formed: Farm) -> Farm:
-    """The farm with its three hosts converged."""
+    """The farm with its three hosts converged, even if the previous test has failed while one was stopped."""
+    if any(host["desired"] != "started" for host in formed.health(formed.lab[1])["hosts"]):
+        formed.nlb("start", VIP)
     formed.wait_converged(*HOSTS)
     return formed
 
@@ -125,6 +127,7 @@ def test_a_host_drains_for_maintenance(farm: Farm) -> None:
 def test_drainstop_waits_for_the_last_connection(farm: Farm) -> None:
     """A wait that runs out leaves the host draining. One that succeeds leaves it stopped."""
     with farm.idle_connections(30) as answers:
+        eventually(lambda: farm.health(farm.lab[1])["hosts"][1]["connections"], "NODE2 has counted connections")
         late = farm.run("drainstop", f"{VIP}:NODE2", "/wait:0")
         assert late.returncode == 997 & 0xFF, late
         assert re.search(r"is still draining, with [1-9]\d* open", late.stdout + late.stderr), late
