@@ -70,13 +70,31 @@ def rewrite(request: pytest.FixtureRequest) -> bool:
     return bool(request.config.getoption("--rewrite"))
 
 
-def pytest_unconfigure(config: pytest.Config) -> None:
-    """End the output with one line for each failed test, because long reports push the names out of a log's tail."""
-    reporter = config.pluginmanager.get_plugin("terminalreporter")
-    if reporter is None or hasattr(config, "workerinput"):
-        return
-    for outcome in ("error", "failed"):
-        for report in reporter.stats.get(outcome, ()):
+class FailureLines:
+    """Plugin that prints one line for each failure when it happens, and repeats these lines at the very end.
+
+    The full reports appear only after the last test, and are so long that the tail of a log names no test.
+    """
+
+    def __init__(self, reporter: pytest.TerminalReporter) -> None:
+        self._reporter = reporter
+        self._lines: list[str] = []
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed:
             crash = getattr(report.longrepr, "reprcrash", None)
-            cause = f"{os.path.basename(crash.path)}:{crash.lineno}: {crash.message}" if crash else ""
-            reporter.write_line(f"{outcome.upper()} {report.nodeid} {' '.join(cause.split())[:600]}")
+            cause = f"{os.path.basename(crash.path)}:{crash.lineno}: {crash.message}" if crash else str(report.longrepr)
+            self._lines.append(f"FAILED in {report.when}: {report.nodeid} {' '.join(cause.split())[:600]}")
+            self._reporter.write_line(f"\n{self._lines[-1]}")
+
+    def pytest_unconfigure(self) -> None:
+        # An error in a shared fixture repeats for many tests, so the first failures go last.
+        for line in reversed(self._lines):
+            self._reporter.write_line(line)
+
+
+def pytest_sessionstart(session: pytest.Session) -> None:
+    plugins = session.config.pluginmanager
+    if not hasattr(session.config, "workerinput") and (reporter := plugins.get_plugin("terminalreporter")):
+        plugins.register(FailureLines(reporter))
