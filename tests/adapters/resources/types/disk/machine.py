@@ -14,7 +14,7 @@ import pytest
 from clussvc.linux.storage.loop_devices import devices_of
 from clussvc.model.monitor_messages import TakeOffline, TerminateResource
 from clussvc.model.states import ResourceState
-from tests.adapters.resources.conftest import COMMAND, SLOWNESS, Driver, spec, wait_until
+from tests.adapters.resources.conftest import COMMAND, SLOWNESS, WAIT_S, Driver, spec, wait_until
 
 MAKERS = {
     "ext4": (("mkfs.ext4", "-q", "-F"), 16),
@@ -104,7 +104,8 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
     )
     assert holder.stdout is not None and holder.stdout.readline() == b"ready\n"
     made = Machine(tmp_path, holder, None)
-    made.driver = Driver(tmp_path / "run", command=made.enter(*COMMAND))
+    # Releasing a busy disk searches all processes and namespaces, which takes seconds while other tests run labs.
+    made.driver = Driver(tmp_path / "run", command=made.enter(*COMMAND), hang_ms=15_000 * SLOWNESS, wait_s=2 * WAIT_S)
     try:
         made.driver.start()
         yield made
