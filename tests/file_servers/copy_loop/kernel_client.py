@@ -8,6 +8,12 @@ from collections import Counter
 from cluster_cli.lab.lab import NETWORK, eventually
 
 TIMEOUT_S = 600
+EMULATOR = (
+    "setpriv --pdeathsig KILL -- qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none "
+    "-machine q35 -accel tcg -cpu Westmere -m 1024 -serial stdio "
+    "-virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap "
+    "-netdev tap,id=n,ifname=tap0,script=no,downscript=no -device virtio-net-pci,netdev=n,romfile="
+)
 
 
 class KernelClient:
@@ -24,14 +30,8 @@ class KernelClient:
             "link set eth0 master br0",
         )
         self._console = lab.directory / "client.out"
-        words = [
-            *"setpriv --pdeathsig KILL -- qemu-system-x86_64 -nodefaults -no-user-config -no-reboot".split(),
-            *"-display none -machine q35 -accel tcg -cpu Westmere -m 1024 -serial stdio".split(),
-            *("-kernel", os.environ["CLUSSVC_KERNEL"], "-initrd", os.environ["CLUSSVC_CLIENT_INITRAMFS"]),
-            *("-append", "console=ttyS0 quiet loglevel=1 panic=-1"),
-            *("-virtfs", "local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"),
-            *"-netdev tap,id=n,ifname=tap0,script=no,downscript=no -device virtio-net-pci,netdev=n,romfile=".split(),
-        ]
+        words = [*EMULATOR.split(), "-append", "console=ttyS0 quiet loglevel=1 panic=-1"]
+        words += ["-kernel", os.environ["CLUSSVC_KERNEL"], "-initrd", os.environ["CLUSSVC_CLIENT_INITRAMFS"]]
         with self._console.open("wb") as output:
             self._process = subprocess.Popen(machine.enter(*words), stdin=subprocess.PIPE, stdout=output, stderr=output)
 
