@@ -6,8 +6,8 @@ with a valid reset. If the kernel does have the connection, it ignores the ACK. 
 
 There are two kinds; docs/decisions/reset-connections.md gives the reasons.
 
-- A plain ACK, which connection tracking drops as invalid if it knows the connection, and records in the wrong direction
-  if it does not.
+- A plain ACK, which connection tracking usually finds invalid if it knows the connection, and records in the wrong
+  direction if it does not.
 - A SYN-ACK, which connection tracking lets through if it knows the connection, and never records.
 """
 

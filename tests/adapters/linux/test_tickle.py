@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import select
 import shutil
 import socket
 import struct
@@ -129,10 +130,34 @@ def test_only_the_syn_ack_passes_a_firewall_that_drops_invalid_packets(network, 
     with pytest.raises(ConnectionResetError):
         client.recv(1)
     assert "packets 0 " in network.run(network.client, "nft", "list ruleset")
-    *_, entry = network.connect(SERVER[family])
+    # Whether a plain ACK is invalid depends on the connection's random sequence numbers. Most are.
+    for *_, entry in [network.connect(SERVER[family]) for _ in range(30)]:
+        network.tickle(SERVER[family], entry, tickle.ACK)
     assert network.server.call(tickle.tracks_connections)
-    network.tickle(SERVER[family], entry, tickle.ACK)
-    eventually(lambda: "packets 1 " in network.run(network.client, "nft", "list ruleset"), "the plain ACK is dropped")
+    eventually(lambda: "packets 0 " not in network.run(network.client, "nft", "list ruleset"), "plain ACKs are dropped")
+
+
+@pytest.mark.skipif(shutil.which("nft") is None, reason="needs the package nftables")
+@pytest.mark.parametrize(("kind", "blocks"), [(tickle.ACK, True), (tickle.SYN_ACK, False)])
+def test_only_the_plain_ack_makes_our_firewall_block_the_same_port(network, kind, blocks):
+    client, server, entry = network.connect(SERVER[4])
+    port = client.getsockname()[1]
+    lose(server)
+    network.run(network.server, "nft", FIREWALL)
+    network.tickle(SERVER[4], entry, kind)
+    with client, pytest.raises(ConnectionResetError):
+        client.recv(1)
+
+    again = network.stack.enter_context(network.client.call(socket.socket))
+    again.bind(("", port))
+    again.setblocking(False)
+    again.connect_ex((SERVER[4], 445))
+
+    if blocks:
+        eventually(lambda: "packets 0 " not in network.run(network.server, "nft", "list ruleset"), "the SYN is dropped")
+    else:
+        assert select.select([network.dual], [], [], 30)[0]
+        assert "packets 0 " in network.run(network.server, "nft", "list ruleset")
 
 
 def test_errors_are_reported(network):
