@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.resources.types.shares.nfs import access
-
 from cluster_cli.file_servers.findings import Findings, Untranslatable
 from cluster_cli.file_servers.nfs.syntax import ANONYMOUS_ID, Client, Export, Kind, network
 

@@ -122,12 +122,13 @@ _SYNONYMS: Final = {
     "debuglevel": "log level", "default": "default service", "deny hosts": "hosts deny", "directory": "path",
     "directory mode": "directory mask", "exec": "preexec", "group": "force group",
     "ldap password sync": "ldap passwd sync", "lock dir": "lock directory", "max protocol": "server max protocol",
-    "min protocol": "server min protocol", "only guest": "guest only", "prefered master": "preferred master",
+    "min protocol": "server min protocol", "only guest": "guest only",
     "preload": "auto services", "print ok": "printable", "printcap": "printcap name", "printer": "printer name",
     "private directory": "private dir", "protocol": "server max protocol", "public": "guest ok",
     "root": "root directory", "root dir": "root directory", "smb encrypt": "server smb encrypt",
     "socket address": "nbt client socket address", "unix extensions": "smb1 unix extensions",
     "vfs object": "vfs objects", "winbind gid": "idmap gid", "winbind uid": "idmap uid",
+    "prefered master": "preferred master",  # codespell:ignore
 }  # fmt: skip
 _INVERSES: Final = {
     "enable spoolss": "disable spoolss",

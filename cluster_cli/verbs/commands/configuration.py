@@ -55,8 +55,8 @@ def apply(call: Call, file: str, prune: bool) -> Screen:
 def import_from(call: Call, file: Sequence[str], **options: str | None) -> Screen:
     """Import a configuration of Pacemaker, keepalived, Samba or NFS.
 
-    Groups are created offline, and fence devices disabled. The FILE - is standard input. An smb.conf and exports can be
-    given together. --dry-run shows the translation, and an incomplete one needs --force.
+    Groups are created offline, and fence devices disabled. The FILE - is standard input. --dry-run shows the
+    translation, and an incomplete one needs --force.
     """
     screen = call.run("import", *file, **options, yes=True)
     return replace(screen, text=spelling.with_commands(screen.text))

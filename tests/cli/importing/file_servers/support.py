@@ -9,13 +9,12 @@ import re
 import subprocess
 from pathlib import Path
 
-from clussvc.resources.types.shares.nfs import properties as nfs_properties
-from clussvc.resources.types.shares.nfs.access import Level, Squash
-
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.file_server import FileServer
 from clussvc.resources.types.shares.file_share import FileShare
+from clussvc.resources.types.shares.nfs import properties as nfs_properties
+from clussvc.resources.types.shares.nfs.access import Level, Squash
 from clussvc.resources.types.shares.nfs_share import NFSShare
 from clussvc.resources.types.shares.smb_options import lines
 from cluster_cli import file_servers

@@ -39,7 +39,7 @@ def test_encodings_and_line_ends(encoding, newline, tmp_path):
 @pytest.mark.parametrize(
     ("line", "reason"),
     [
-        ("vaild users = anna", "did you mean 'valid users'"),
+        ("valid user = anna", "did you mean 'valid users'"),
         ("only user = yes", "not a parameter"),
         ("read only = yes # always", "write yes or no alone"),
         ("invalid users = j\udcfcrgen", "not UTF-8"),
