@@ -39,7 +39,7 @@ BURST: Final = 100
 BURST_GAP_S: Final = 0.005
 """The pacing of tickles: a pause after each burst of connections, so at most 20,000 connections a second."""
 STEP_GAP_S: Final = 0.01
-"""The shortest time between two readings of a configuration that keeps changing."""
+"""The shortest time between two readings of a configuration that keeps changing. It grows with their cost."""
 FAILURE_PAUSE_S: Final = 5.0
 
 log = structlog.get_logger()
@@ -68,6 +68,8 @@ class ConnectionResetter:
         self._session = secrets.randbits(64)
         self._config: Config | None = None
         self._read: Config | None = None
+        self._reading_s = 0.0
+        """The processor time of the last reading of the configuration."""
         self._lock = threading.Lock()
         """Guards ``_received``."""
         self._received = ReceivedLists(node)
@@ -135,7 +137,7 @@ class ConnectionResetter:
                 self._stopped.wait(FAILURE_PAUSE_S)
                 continue
             if self._wake.wait(timeout_s):
-                self._stopped.wait(STEP_GAP_S)
+                self._stopped.wait(max(STEP_GAP_S, 2 * self._reading_s))
                 self._wake.clear()
         for link in self._links.values():
             link.stop()
@@ -175,7 +177,9 @@ class ConnectionResetter:
         config, changed = self._config, False
         addresses = {address: each.tracker.address for address, each in self._watched.items()}
         if config is not None and config is not self._read:
+            began_s = time.thread_time()
             addresses, self._read = tracked_addresses(config), config
+            self._reading_s = time.thread_time() - began_s
             changed = any(each.owner == self._node for key, each in addresses.items() if key not in self._watched)
             self._watched = {
                 address: self._watched.get(address) or _Watched(Tracker(self._node, tracked, now_ms))
