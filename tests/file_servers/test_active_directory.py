@@ -35,6 +35,10 @@ def owner_of(server: JoinedServer, path: str) -> int:
     return int(server.shell(f"stat -c %u {server.mount}/data/{path}"))
 
 
+def is_frozen(server: JoinedServer, pid: int) -> bool:
+    return server.shell(f"cat /proc/{pid}/wchan") in ("do_freezer_trap", "get_signal")
+
+
 def keytab_works(server: JoinedServer) -> bool:
     """Return whether the domain accepts the keytab's newest key, and the keytab decrypts a new ticket."""
     script = (
@@ -88,6 +92,11 @@ def test_users_keep_their_access_and_ids_through_password_changes_and_a_crash(se
     assert (server.pids("winbindd"), server.smb("ls", ntlm="otto") == "ok") == ([], False)
     assert "MACHINE_PASSWORD" not in server.shell(f"tdbtool {server.state}/private/secrets.tdb keys")
     assert "Unix IDs" in server.refused(*server.join_words("--id-range", "50000-60000"))
+
+    server.ok(*server.join_words())
+    eventually(lambda: dc.query(server.host) == [server.address], "the new account registers", timeout_s=WAIT_S)
+    assert server.smb("mkdir otto3", ntlm="otto") == "ok"
+    assert owner_of(server, "otto3") == owner_of(server, "otto1")
 
 
 @pytest.mark.parametrize("fault", ["stop", "mute"])
@@ -189,6 +198,10 @@ def test_a_configuration_on_a_new_disk_names_the_join(server, dc):
 def test_servers_of_two_domains_share_a_node_and_its_disks_stay_free(server, cluster, dc):
     branch_dc = DomainController(cluster.lab, BRANCH)
     other = JoinedServer(cluster, BRANCH)
+    server.shell("winbindd --daemon --option=workgroup=OWN")
+    server.shell(
+        "mount -t tmpfs --make-private none /mnt; mkdir /mnt/unpropagated; mount -t tmpfs none /mnt/unpropagated"
+    )
     server.join()
     other.join("--controller", BRANCH.address, "--id-mapping", "ad", "--id-range", "20000-29999")
     assert (server.smb("mkdir a", ntlm="anna"), other.smb("mkdir a", ntlm="anna")) == ("ok", "ok")
@@ -199,7 +212,8 @@ def test_servers_of_two_domains_share_a_node_and_its_disks_stay_free(server, clu
     def mounts() -> str:
         return server.shell(" ".join(["cat", *(f"/proc/{pid}/mounts" for pid in server.pids("(smbd|winbindd)")[:1])]))
 
-    assert other.mount in mounts()
+    assert server.shell("wbinfo --own-domain") == "OWN", "the node keeps its own winbindd"
+    assert other.mount in mounts() and "unpropagated" not in mounts()
     other.move()
     assert other.mount not in mounts()
     # A plain umount, unlike the release of a cluster disk, does not enter other namespaces.
@@ -241,7 +255,13 @@ def test_winbindd_is_restarted_and_belongs_to_the_resource(server):
     )
 
     processes = [server.pids("smbd")[0], *server.pids("winbindd"), *server.pids("supervisor")]
-    assert len({server.shell(f"cat /proc/{pid}/cgroup") for pid in processes}) == 1, "one freezer covers them all"
+    server.ok("group", "set", server.name, "FailoverDelay=2min")
+    server.owner.freeze_service()
+    eventually(lambda: all(is_frozen(server, pid) for pid in processes), "they are suspended", timeout_s=WAIT_S)
+    server.owner.thaw()
+    eventually(lambda: server.smb("ls", ntlm="anna") == "ok", "the server resumes", timeout_s=WAIT_S)
+    assert {*processes} <= {*server.pids("(smbd|winbindd|supervisor)")}
+
     server.owner.kill_monitor()
     eventually(
         lambda: not {*processes} & {*server.pids("(smbd|winbindd|supervisor)")}, "they are gone", timeout_s=WAIT_S

@@ -43,8 +43,8 @@ def join(invocation: Invocation, session: Session, server: Server) -> Screen:
         session.note("The domain was not contacted. Only the changes of the Network Name are shown.")
         session.change_many(name_changes)
         return common.done("")
-    options = {"reuse_account": invocation.has("reuseaccount"), "remap_ids": invocation.has("remapids")}
-    login = {"user": user, "password": _password(invocation, user)}
+    options: dict[str, Any] = {"reuse_account": invocation.has("reuseaccount"), "remap_ids": invocation.has("remapids")}
+    login: dict[str, Any] = {"user": user, "password": _password(invocation, user)}
     session.progress(f"Joining {wanted.computer} to {wanted.domain} on {server['owner']}.")
     result = run_job(session, server, "join", values=values, unit=invocation.argument("ou") or "", **login, **options)
     session.change_many(changes + name_changes)
@@ -82,7 +82,7 @@ def leave(invocation: Invocation, session: Session, server: Server) -> Screen:
         session.note("The domain was not contacted. Only the changes of the Network Name are shown.")
         session.change_many(changes)
         return common.done("")
-    login = {"user": user, "password": _password(invocation, user) if user and record["joined"] else ""}
+    login: dict[str, Any] = {"user": user, "password": _password(invocation, user) if user and record["joined"] else ""}
     if login["password"]:
         run_job(session, server, "login", **login)
     running = _online(session, server)

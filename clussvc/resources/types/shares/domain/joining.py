@@ -14,12 +14,13 @@ from clussvc.linux.files import sync_directory
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.domains import KEYTAB, DomainSettings
 from clussvc.resources.sdk.finished_command import FinishedCommand
-from clussvc.resources.types.shares.domain import keytab, membership
+from clussvc.resources.types.shares.domain import dns_tombstone, keytab, membership
 from clussvc.resources.types.shares.domain import tools as samba
 from clussvc.resources.types.shares.domain.accounts import SIDS
 from clussvc.resources.types.shares.domain.controllers import Controller, find_controller, require_same_time
 from clussvc.resources.types.shares.domain.membership import Membership
 
+SYSTEM_PYTHON: Final = "/usr/bin/python3"
 JOIN_TIMEOUT_S: Final = 120.0
 PASSWORD_BYTES_MAX: Final = 127
 """What Samba reads from a password file."""
@@ -117,6 +118,7 @@ def join(connection: Connection, state: Path, by: Administrator, *, unit: str, r
         _create_account(connection, by, existing=existing, unit=unit, reuse_account=reuse_account)
         (state / keytab.VERSION_OFFSET).unlink(missing_ok=True)
         (state / SIDS).unlink(missing_ok=True)
+        _free_dns_name(connection, by)
     names = connection.net("search", f"(sAMAccountName={member.computer}$)", "servicePrincipalName", by=by).output
     if (nfs := f"nfs/{member.host_name}") not in names.lower() and connection.net("setspn", "add", nfs, by=by).status:
         notes.append(f"{by.user} may not register {nfs}. Only NFS with Kerberos needs it; add it with setspn.")
@@ -156,6 +158,13 @@ def _create_account(
     raise ClusterError(
         "join-failed", f"{by.user} cannot join {member.computer} to {member.domain} ({reason}): {remedy}"
     )
+
+
+def _free_dns_name(connection: Connection, by: Administrator) -> None:
+    """Try to delete the tombstone that an earlier account has left. If it stays, the Network Name reports it."""
+    tools, member = connection.tools, connection.member
+    words = (str(tools.settings), connection.controller.name, by.user, member.computer, member.domain)
+    tools.run(SYSTEM_PYTHON, "-I", dns_tombstone.__file__, *words, password=by.password)
 
 
 def delete_account(connection: Connection, by: Administrator) -> str:
