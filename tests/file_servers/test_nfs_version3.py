@@ -11,7 +11,7 @@ from tests.adapters.resources.types.conftest import FIRST, SECOND, needs
 from tests.adapters.resources.types.shares.test_nfs_exports import change
 from tests.file_servers.nfs_site import *  # noqa: F403
 from tests.file_servers.nfs_site import ANNA, OTTO, client, pid_of, real, running, share, warnings
-from tests.lab.nfs_client import DENIED, GRACE, GRANTED, receive_notification, socket_in
+from tests.lab.nfs_client import DENIED, GRACE, GRANTED, NO_LOCKS, receive_notification, socket_in
 from tests.waiting import wait_until
 
 pytestmark = real
@@ -155,9 +155,10 @@ def test_a_client_that_cannot_be_notified_is_reported(site):
 @pytest.mark.parametrize(
     "values", [{"GracePeriod": 0}, {"GracePeriod": 1, "Version3Locks": 0}], ids=["no-grace", "off"]
 )
-def test_no_lock_service_is_offered_if_locks_would_be_lost(site, values):
+def test_locks_that_would_be_lost_are_refused(site, values):
     site.online(share(site, **values))
-    assert (client(site).port_of(rpc.LOCK, 4), client(site).port_of(rpc.STATUS, 1)) == (0, 0)
+    anna = client(site)
+    assert anna.lock(anna.lookup(anna.mount("/data"), "file")) == NO_LOCKS
     assert ":4045" not in site.run("ss", "-ltun")
 
 

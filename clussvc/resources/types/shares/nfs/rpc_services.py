@@ -1,6 +1,7 @@
 """The replies of the port mapper (RFC 1833) and the status monitor (NSM) of one NFSv3 server.
 
-The ports are fixed, so the port mapper's table is too, and no registration changes it.
+The ports are fixed, so the port mapper's table is too, and no registration changes it. If the server grants
+no locks, this is also a lock manager that refuses them, because a Linux client would wait forever for a missing one.
 """
 
 from __future__ import annotations
@@ -14,6 +15,18 @@ from clussvc.resources.types.shares.nfs.lock_clients import LockClients
 
 SET, UNSET, GETPORT, DUMP, GETVERSADDR = 1, 2, 3, 4, 9
 SM_STAT, SM_MON, SM_UNMON, SM_UNMON_ALL, SM_NOTIFY = 1, 2, 3, 4, 6
+NLM_TEST, NLM_LOCK, NLM_CANCEL, NLM_UNLOCK, NLM_SHARE, NLM_UNSHARE, NLM_NM_LOCK = 1, 2, 3, 4, 20, 21, 22
+GRANTED, NO_LOCKS = 0, 2
+REFUSALS: Final = {
+    NLM_TEST: (NO_LOCKS,),
+    NLM_LOCK: (NO_LOCKS,),
+    NLM_NM_LOCK: (NO_LOCKS,),
+    NLM_SHARE: (NO_LOCKS, 0),
+    NLM_CANCEL: (GRANTED,),
+    NLM_UNLOCK: (GRANTED,),
+    NLM_UNSHARE: (GRANTED, 0),
+}
+"""The results that follow the caller's cookie."""
 PROTOCOLS: Final = {"tcp": 6, "udp": 17}
 
 
@@ -49,9 +62,9 @@ class RpcServices:
             return None
         if (kind, rpc_version) != (rpc.CALL, rpc.RPC_VERSION):
             return None
-        if program not in (rpc.PORTMAP, rpc.STATUS) or program not in self._programs():
+        versions, port = self._programs().get(program, ((), 0))
+        if port != rpc.PORTMAP_PORT:
             return rpc.reply(xid, rpc.PROGRAM_UNAVAILABLE)
-        versions, _ = self._programs()[program]
         if version not in versions:
             return rpc.reply(xid, rpc.VERSION_MISMATCH, rpc.encode(min(versions), max(versions)))
         try:
@@ -59,6 +72,8 @@ class RpcServices:
                 results: bytes | None = b""
             elif program == rpc.PORTMAP:
                 results = self._port_mapper(version, procedure, reader, caller)
+            elif program == rpc.LOCK:
+                results = rpc.encode(reader.opaque(), *REFUSALS[procedure]) if procedure in REFUSALS else None
             else:
                 results = self._status_monitor(procedure, reader, caller, now_s)
         except ValueError:
@@ -70,6 +85,7 @@ class RpcServices:
             rpc.PORTMAP: ((2, 3, 4), rpc.PORTMAP_PORT),
             rpc.NFS: ((3, 4) if self.version4 else (3,), rpc.NFS_PORT),
             rpc.MOUNT: ((1, 3), rpc.MOUNT_PORT),
+            rpc.LOCK: ((4,), rpc.PORTMAP_PORT),
         }
         if self.clients is not None:
             programs |= {rpc.LOCK: ((4,), rpc.LOCK_PORT), rpc.STATUS: ((1,), rpc.PORTMAP_PORT)}

@@ -149,8 +149,7 @@ def test_without_version_3_locks_a_client_gets_an_error(machines):
     must(machines.client, "rpcbind; rpc.statd --no-notify")
     mount(machines, f"{VIP}:/data", "/srv/mnt", "vers=3,hard")
     done = machines.client.run("sh", "-c", "echo text >/srv/mnt/file && flock -n /srv/mnt/file echo locked")
-    print(done)
-    assert done.returncode and "flock:" in done.stderr
+    assert done.returncode and "No locks available" in done.stderr
 
 
 def test_kerberos_users_are_the_same_before_and_after_a_move(machines):
