@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.host.distribution import detect
+from clussvc.linux.syscalls import memfd_create
 from clussvc.model.resources.domains import is_address
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.needs import missing
@@ -93,7 +94,7 @@ class Tools:
         """Run a program. Its output may hold keys, and goes to no file. After a timeout the status is TIMED_OUT."""
         environment = {**os.environ, **self.environment, "LC_ALL": "C.UTF-8"}
         # Samba reads the password more than once, so a pipe would not do.
-        with open(os.memfd_create("input"), "w+b") as stdin:
+        with open(memfd_create("input"), "w+b") as stdin:
             if password:
                 stdin.write(f"{password}\n".encode())
                 stdin.seek(0)
