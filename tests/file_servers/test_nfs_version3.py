@@ -3,6 +3,8 @@
 import shutil
 import socket
 import sys
+import time
+import uuid
 
 import pytest
 
@@ -10,7 +12,7 @@ from clussvc.resources.types.shares.nfs import rpc
 from tests.adapters.resources.types.conftest import FIRST, SECOND, needs
 from tests.adapters.resources.types.shares.test_nfs_exports import change
 from tests.file_servers.nfs_site import *  # noqa: F403
-from tests.file_servers.nfs_site import ANNA, OTTO, client, pid_of, real, running, share, warnings
+from tests.file_servers.nfs_site import ANNA, OTTO, client, pid_of, real, running, share, warnings, write_file
 from tests.lab.nfs_client import DENIED, GRACE, GRANTED, NO_LOCKS, receive_notification, socket_in
 from tests.waiting import wait_until
 
@@ -95,25 +97,27 @@ def test_beside_an_rpcbind_and_statd_at_the_addresses_of_the_node(site):
 def test_handles_are_valid_when_the_disk_is_another_device(site, tmp_path, kind):
     if not shutil.which(f"mkfs.{kind}"):
         pytest.skip(f"needs mkfs.{kind}")
-    image, other = tmp_path / "image", tmp_path / "other"
-    site.run("sh", "-ec", f"truncate -s 300M {image} {other}; mkfs.{kind} -q {image}; mkfs.{kind} -q {other}")
+    image, handle, devices = tmp_path / "image", None, []
+    site.run("sh", "-ec", f"truncate -s 300M {image}; mkfs.{kind} -q {image}; mkdir -p /run/blkid")
     nfs, point = share(site, Path="data/inner"), site.disk / "data/inner"
-    handle = device = None
     try:
         for _ in range(2):
-            site.run("mount", "-o", "loop", image, point)
+            devices.append(device := site.run("losetup", "--find", "--show", image))
+            site.run("mount", device, point)
             site.run("sh", "-ec", f"echo kept >>{point}/file")
-            assert device != (device := site.run("findmnt", "-no", "SOURCE", point))
+            # The node's cache may still describe the previous file system of a device.
+            former = f'<device TIME="{time.time() + 0.1:.6f}" UUID="{uuid.uuid4()}" TYPE="{kind}">{device}</device>\n'
+            write_file(site, "/run/blkid/blkid.tab", former)
             site.online(nfs)
             anna = client(site)
             handle = handle or anna.lookup(anna.mount("/data"), "file")
             assert anna.read(handle).startswith(b"kept") and len(handle) <= VMWARE_HANDLE_BYTES_MAX
             site.kill(nfs)
             site.run("umount", point)
-            site.run("sh", "-c", f"mountpoint -q {site.disk}/hr || mount -o loop {other} {site.disk}/hr")
     finally:
         site.kill(nfs)
-        site.run("umount", point, site.disk / "hr", check=False)
+        site.run("umount", point, check=False)
+        site.run("losetup", "--detach", *devices)
 
 
 @pytest.mark.parametrize(

@@ -55,6 +55,8 @@ from clussvc.resources.types.shares.nfs.lookup import exported
 from clussvc.resources.types.shares.nfs.properties import PROPERTIES, ServerProperties, parse
 from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
 
+WITHOUT_BLKID_CACHE: Final = {"BLKID_FILE": "/dev/null"}
+"""File handles contain the UUID of the file system. The node's cache may have that of the device's previous one."""
 STOP_GRACE_MS: Final = 5_000
 POLL_INTERVAL_MS: Final = 20
 LOG_BYTES: Final = 16_384
@@ -158,7 +160,7 @@ class NFSShare(ResourceType):
         self._domain = domain_accounts.joined_server(self.resource)
         if self._domain is not None:
             argv = self._domain.command(*argv)
-        environment = WITHOUT_BUS | self._prepare_kerberos()
+        environment = WITHOUT_BUS | WITHOUT_BLKID_CACHE | self._prepare_kerberos()
         if properties.version3:
             environment |= version3.start(self.resource, properties, where, self._state())
         server = self._server = self.resource.start_process(argv, environment=environment, essential=False)
