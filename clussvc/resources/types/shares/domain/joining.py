@@ -83,9 +83,15 @@ def connect(state: Path, member: Membership, controllers: Sequence[str], *, writ
     with samba.temporary_tools(state, member, controllers) as tools:
         controller = find_controller(tools, member.domain, controllers, writable=writable)
         require_same_time(tools, controller)
+    if controller.name == member.host_name:
+        raise _is_a_controller(member)
     member = replace(member, workgroup=controller.workgroup)
     with samba.temporary_tools(state, member, controllers) as tools:
         yield Connection(tools=tools, member=member, controller=controller)
+
+
+def _is_a_controller(member: Membership) -> ClusterError:
+    return ClusterError("name-taken", f"{member.computer} is a domain controller: choose another name with --name")
 
 
 def planned(state: Path, wanted: DomainSettings, *, remap_ids: bool) -> Membership:
@@ -135,7 +141,7 @@ def _create_account(
 ) -> None:
     member = connection.member
     if ",ou=domain controllers," in existing.lower():
-        raise ClusterError("name-taken", f"{member.computer} is a domain controller: choose another name with --name")
+        raise _is_a_controller(member)
     if existing and not reuse_account:
         raise ClusterError(
             "name-taken",
