@@ -1,7 +1,7 @@
 """SMB write-through benchmark: the time of copies with ``WriteThrough``, as a ratio to the time without it.
 
-Run ``python -m benchmarks.smb_write_through`` as root. Two shares of one lab file server, on ext4 in a file of the
-temporary directory, receive the same files from smbclient in alternating rounds. Each time includes the logon.
+Run ``python -m benchmarks.file_servers.write_through`` as root. Two shares of one lab file server, on ext4 in a file
+of the temporary directory, receive the same files from smbclient in alternating rounds. Each time includes the logon.
 """
 
 from __future__ import annotations

@@ -1,0 +1,1 @@
+"""Benchmarks of file servers and their clients."""
