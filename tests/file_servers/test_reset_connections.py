@@ -2,14 +2,11 @@
 
 import contextlib
 import shutil
-import subprocess
-import tempfile
-from pathlib import Path
 
 import pytest
 
 from cluster_cli.lab.cluster import Cluster
-from cluster_cli.lab.lab import environment, eventually
+from cluster_cli.lab.lab import eventually
 from cluster_cli.lab.routed import RoutedLab
 from tests.lab.idle_clients import SERVER, IdleClients, create_group, wait_known
 from tests.lab.metrics import metric
@@ -222,50 +219,3 @@ def test_a_failure_to_send_is_only_a_warning(cluster, connect):
     finally:
         for node in lab.nodes[1:]:
             node.run("nft", "delete table inet wall")
-
-
-@pytest.mark.skipif(not all(map(shutil.which, ("smbd", "smbclient"))), reason="needs the packages samba and smbclient")
-def test_an_smb_client_that_waits_for_changes_is_reset(cluster):
-    lab, address, disk = cluster.lab, "10.77.1.53", cluster.lab.directory / "files.img"
-    subprocess.run(["mkfs.ext4", "-qF", str(disk), "64M"], check=True, capture_output=True)
-    with tempfile.TemporaryDirectory(prefix="clussvc-files-") as point:
-        Path(point).chmod(0o755)
-        values = f"address={address}/24", f"disk={disk}", f"mount={point}"
-        cluster.command("group", "FILES", "/create", "/template:file-server", *values)
-        try:
-            cluster.command("group", "FILES", "/moveto:NODE1", "/wait:60")
-            cluster.command("res", "FILES Disk", "/online", "/wait:60")
-            assert 0 == lab[1].run("mkdir", "-m", "777", f"{point}/data").returncode
-            cluster.command("res", "FILES Share", "/priv", "Guest=1")
-            cluster.command("group", "FILES", "/online", "/wait:60")
-            words = ("stdbuf", "-oL", "smbclient", f"//{address}/data", "-N", "-t", "600", "-c", "notify /")
-            output = lab.directory / "notify.txt"
-            with output.open("wb") as file:
-                client = subprocess.Popen(lab.near.enter(*words), stdout=file, stderr=file, env=environment())
-            try:
-                change = ("sh", "-c", f"date >>{point}/data/changed")
-                eventually(lambda: lab[1].run(*change) and "changed" in output.read_text(), "the client is notified")
-                eventually(lambda: _is_idle(lab.near, address), "the client has nothing to send again")
-                wait_known(cluster, "FILES IP", 1)
-                crash(cluster, lab[1])
-
-                client.wait(60)
-                assert "NT_STATUS_CONNECTION_RESET" in output.read_text()
-            finally:
-                client.kill()
-                client.wait()
-        finally:
-            cluster.reset()
-            cluster.command("group", "FILES", "/offline", "/wait:60")
-            for name in ("Share", "Server", "IP", "Disk"):
-                cluster.command("res", f"FILES {name}", "/delete")
-            cluster.delete_group("FILES")
-
-
-def _is_idle(machine, address):
-    """Return whether the connection has been silent for a second, and no timer will make it send."""
-    listing = subprocess.run(machine.enter("ss", "-Htnoi", "dst", address), capture_output=True, text=True, check=True)
-    ages_ms = [
-        int(each.partition(":")[2]) for each in listing.stdout.split() if each.startswith(("lastsnd", "lastrcv"))
-    ]
-    return len(ages_ms) == 2 and min(ages_ms) > 1_000 and "timer:(on" not in listing.stdout
