@@ -1,8 +1,8 @@
 """ResetConnections: the time from the new owner being online to the reset of waiting clients, and the idle cost.
 
-``python -m benchmarks.reset_connections [--crashes 10] [--connections 1 5000]`` needs root, and takes about seven
-minutes. The time starts when the server on the new owner accepts its first connection, and ends when the last client
-has read its reset. The exit code is 1 if that ever takes longer than a second.
+``python -m benchmarks.file_servers.reset_connections [--crashes 10] [--connections 1 5000]`` needs root, and takes
+about seven minutes. The time starts when the server on the new owner accepts its first connection, and ends when the
+last client has read its reset. The exit code is 1 if that ever takes longer than a second.
 """
 
 from __future__ import annotations
