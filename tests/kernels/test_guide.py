@@ -39,7 +39,7 @@ def test_the_guide_works_and_lost_paths_cause_no_failover(san: San, tmp_path: Pa
             + run("NODE2 expect=kept", "cluster group move APP NODE2 --timeout 240 && cat /srv/app/test")
         )
         runner.run(Guide(page="decisions/multipath.md", after=first, setup=later))
-        assert path != quorum.holding_path() and key in quorum.keys()
+        assert path != quorum.holding_path() and key in set(quorum.keys())
         assert [False, True, True] == [san.may_write(*each) for each in ((1, 2), (2, 1), (2, 2))]
     finally:
         runner.close()

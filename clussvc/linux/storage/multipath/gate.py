@@ -40,14 +40,33 @@ def _run(*argv: str) -> str:
     return (done.stdout or done.stderr).strip()
 
 
+def _files_of(uuid: str) -> tuple[Path, Path]:
+    """Return the waiting directory and the udev rule of a map."""
+    name = hashlib.sha256(uuid.encode()).hexdigest()[:16]
+    return UDEV / f"clussvc-{name}", UDEV / "rules.d" / f"99-clussvc-{name}.rules"
+
+
+def remove_gate(uuid: str) -> None:
+    """Stop delaying the paths of a map, and have multipathd add those that wait, in the background. Raises OSError."""
+    directory, rule = _files_of(uuid)
+    rule.unlink(missing_ok=True)
+    removed = []
+    for file in directory.glob("*"):
+        with contextlib.suppress(FileNotFoundError):
+            removed += [file.name] if file.read_text() else []
+            file.unlink()
+    if removed:
+        _run("sh", "-c", 'exec >/dev/null 2>&1; for path; do multipathd add path "$path"; done &', "sh", *removed)
+    with contextlib.suppress(FileNotFoundError):
+        directory.rmdir()
+
+
 class PathGate:
     """The paths of one map, and those that wait to join it. The methods raise OSError."""
 
     def __init__(self, disk: MultipathMap) -> None:
         self.disk = disk
-        name = hashlib.sha256(disk.uuid.encode()).hexdigest()[:16]
-        self._directory = UDEV / f"clussvc-{name}"
-        self._rule = UDEV / "rules.d" / f"99-clussvc-{name}.rules"
+        self._directory, self._rule = _files_of(disk.uuid)
         self._identity = ""
 
     def has_own_key(self) -> bool:
@@ -71,15 +90,6 @@ class PathGate:
             f"RUN+=\"/bin/sh -c '{script}'\"\n"
         )
         _run("udevadm", "control", "--reload", "--timeout", "2")
-
-    def uninstall(self) -> None:
-        """Stop delaying paths, and have multipathd add those that wait. It does not wait for multipathd."""
-        self._rule.unlink(missing_ok=True)
-        if removed := [name for name in self.waiting() if self._end_wait(name)]:
-            script = 'for path; do multipathd add path "$path"; done >/dev/null 2>&1 &'
-            _run("sh", "-c", f"exec >/dev/null 2>&1; {script}", "sh", *removed)
-        with contextlib.suppress(OSError):
-            self._directory.rmdir()
 
     def members(self) -> dict[str, bool]:
         """Return the paths in the map, and whether the kernel uses each."""
@@ -115,17 +125,7 @@ class PathGate:
 
     def forget(self, name: str) -> None:
         """Drop a path from those that wait."""
-        self._end_wait(name)
-
-    def _end_wait(self, name: str) -> bool:
-        """Delete the file of a path, and return whether multipathd must be told to add it."""
-        file = self._directory / name
-        try:
-            text = file.read_text()
-            file.unlink()
-        except FileNotFoundError:
-            return False
-        return bool(text)
+        (self._directory / name).unlink(missing_ok=True)
 
     @contextlib.contextmanager
     def claimed(self, name: str) -> Iterator[None]:

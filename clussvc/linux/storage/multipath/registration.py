@@ -58,6 +58,11 @@ def _register(path: DiskPath, key: int) -> bool:
     return path.send(scsi.REGISTER_AND_IGNORE, 0, key)
 
 
+def _unregister(path: DiskPath, key: int) -> bool:
+    """Remove this key. The path keeps the key of another program."""
+    return path.send(scsi.REGISTER, key, 0)
+
+
 def seize(path: DiskPath, disk: str, key: int) -> bool:
     """Preempt all former owners through a registered path, and return whether only this key is left, as the holder."""
     for _ in range(ATTEMPTS):
@@ -80,7 +85,7 @@ def admit(path: DiskPath, key: int) -> bool:
     """
     if path.registrants().holder == key and _register(path, key) and path.registrants().holder == key:
         return True
-    _register(path, 0)
+    _unregister(path, key)
     return False
 
 
@@ -99,4 +104,4 @@ def release(paths: Sequence[DiskPath], key: int, limit_s: float) -> None:
     if answers[0].result().holder == key:
         # Preempting its own key makes a path the holder, and unregisters all others, including those that are down.
         call_all(working, lambda path: path.send(scsi.PREEMPT, key, key), grace_s=limit_s, limit_s=limit_s)
-    call_all(working, lambda path: _register(path, 0), grace_s=limit_s, limit_s=limit_s)
+    call_all(working, lambda path: _unregister(path, key), grace_s=limit_s, limit_s=limit_s)

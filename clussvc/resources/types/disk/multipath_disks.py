@@ -7,14 +7,15 @@ The volumes of a volume group share their disks, so they share one key, and the 
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import functools
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.linux.storage.multipath import maps, registration
-from clussvc.linux.storage.multipath.gate import PathGate, path_problem
+from clussvc.linux.storage.multipath.gate import PathGate, path_problem, remove_gate
 from clussvc.linux.storage.multipath.keeper import PathKeeper
 from clussvc.linux.storage.multipath.maps import MultipathMap
 from clussvc.linux.storage.multipath.paths import paths_of, read_registrants
@@ -73,7 +74,7 @@ class MultipathDisks:
         gate.install()
         registered = registration.take_over(paths_of(gate.disk), gate.disk.stable_name, key)
         if not registered:
-            gate.uninstall()
+            remove_gate(gate.disk.uuid)
             return False
         self._start(PathKeeper(gate, key, registered, self._resource.log_information))
         return True
@@ -114,18 +115,14 @@ def _lock(disk: MultipathMap, until: contextlib.ExitStack) -> bool:
     return True
 
 
-def _reserved(record: Mapping[str, Any]) -> Iterator[tuple[MultipathMap, str]]:
-    for entry in record.get("multipath", ()):
-        if disk := maps.map_with_uuid(entry["uuid"]):
-            yield disk, entry["device"]
-
-
 def lost_reservation(record: Mapping[str, Any], *, alone: bool = False) -> str:
     """Return the name of a map whose reservation this node no longer holds, or "". Raises OSError.
 
     With ``alone``, the registration of another node, which is about to take over, counts as a loss too.
     """
-    for disk, _ in _reserved(record):
+    for entry in record.get("multipath", ()):
+        if (disk := maps.map_with_uuid(entry["uuid"])) is None:
+            raise OSError(errno.ENODEV, "its multipath device has been removed")
         known = read_registrants(paths_of(disk))
         if known.holder != record["key"] or (alone and known.all != {record["key"]}):
             return disk.name
@@ -135,9 +132,10 @@ def lost_reservation(record: Mapping[str, Any], *, alone: bool = False) -> str:
 def release(record: Mapping[str, Any], limit_s: float | None) -> None:
     """Release the reservations, unless another volume of the same volume group uses the disks or is about to."""
     step_s = RELEASE_STEP_S if limit_s is None else min(RELEASE_STEP_S, limit_s / 3)
-    for disk, device in _reserved(record):
+    for entry in record.get("multipath", ()):
         with contextlib.ExitStack() as locked, contextlib.suppress(OSError):
-            if record.get("volume") and (not _lock(disk, locked) or maps.has_holders(device)):
-                continue
-            registration.release(paths_of(disk), record["key"], step_s)
-            PathGate(disk).uninstall()
+            if disk := maps.map_with_uuid(entry["uuid"]):
+                if record.get("volume") and (not _lock(disk, locked) or maps.has_holders(entry["device"])):
+                    continue
+                registration.release(paths_of(disk), record["key"], step_s)
+            remove_gate(entry["uuid"])

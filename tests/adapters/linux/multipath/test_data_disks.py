@@ -55,6 +55,7 @@ def test_a_takeover_is_refused_without_a_path_or_with_a_foreign_key() -> None:
     disk.paths(2)[0].send(scsi.REGISTER_AND_IGNORE, 0, 0x1234)
     with pytest.raises(ClusterError, match="another cluster or program"):
         take_over(disk.paths(1), "disk", ONE, NEVER_S)
+    release(disk.paths(2), TWO, NEVER_S)
     assert [0x1234] == disk.keys
     for path in disk.paths(1):
         path.fail()
