@@ -5,16 +5,20 @@ from __future__ import annotations
 import contextlib
 import errno
 import itertools
+import queue
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from clussvc.consensus.disk import device_worker
 from clussvc.linux.storage import scsi
 from clussvc.linux.storage.multipath.paths import is_idle
 from clussvc.model.errors import ClusterError
+from clussvc.model.quorum import Quorum
 from clussvc.quorum.devices import multipath_device
 from clussvc.quorum.devices.multipath_device import MultipathDevice, move_key
+from clussvc.quorum.disk.messages import Read
 from tests.adapters.linux.multipath.fakes import Target
 from tests.adapters.quorum.device_fixtures import sector
 from tests.adapters.quorum.test_contract import refused
@@ -120,6 +124,22 @@ def test_a_preempted_owner_cannot_return_through_its_other_path(disk: Target, ow
     disk.paths(1)[0].fail()
     refused(lambda: owner.write(5, sector("late")), lambda: owner.resume(OWNER), lambda: owner.reserve(OWNER))
     assert [RIVAL] == disk.keys
+
+
+def test_the_worker_reports_the_paths_of_its_device(owner: MultipathDevice, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(device_worker, "PATH_CHECK_S", 0)
+    monkeypatch.setattr(device_worker, "check_identity", lambda *arguments: None)
+    monkeypatch.setattr(owner, "path_problem", iter(("", "", "one is lost")).__next__)
+    monkeypatch.setattr(owner, "close", lambda: None)
+    answers, reported = queue.SimpleQueue(), []
+    worker = device_worker.DeviceWorker(Quorum(), "", lambda: owner, answers.put, paths_changed=reported.append)
+    worker.start()
+    for _ in range(3):
+        worker.submit(Read(sector=0, count=1))
+        answers.get()
+    worker.stop()
+    monkeypatch.undo()
+    assert ["", "one is lost"] == reported
 
 
 def key_survives_takeover(takeover_at: int, fail_at: int, *, is_executed: bool) -> bool:
