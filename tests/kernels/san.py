@@ -7,7 +7,6 @@ silent as after a broken cable, and the kernel needs several seconds to give it 
 from __future__ import annotations
 
 import errno
-import itertools
 import os
 import re
 import subprocess
@@ -25,7 +24,6 @@ needs_multipath = pytest.mark.skipif(
 WAIT_S = 120
 STANDBY = 2
 """The ALUA state."""
-_numbers = itertools.count(1)
 
 
 def run(*words: str, said: str = "", check: bool = True) -> str:
@@ -38,7 +36,7 @@ class San:
     """Paths are named by node (1 or 2) and number. ``close`` disconnects them; the target ends with the machine."""
 
     def __init__(self, file: Path) -> None:
-        self.file, self._number = file, next(_numbers)
+        self.file, self._number = file, 1 + len(list(CORE.glob("*/san*")))
         self._store = CORE / f"fileio_{100 + self._number}" / f"san{self._number}"
         self._store.mkdir(parents=True)
         (self._store / "control").write_text(f"fd_dev_name={file},fd_dev_size={file.stat().st_size}")
@@ -140,7 +138,7 @@ class San:
 
     def holding_path(self) -> int:
         """Return the number of the path that holds the reservation."""
-        found = re.search(r"Portal Identifier Tag: (\d+)", (self._store / "pr" / "res_pr_holder_tg_port").read_text())
+        found = re.search(r"Portal Group Tag: (\d+)", (self._store / "pr" / "res_pr_holder_tg_port").read_text())
         assert found
         return int(found[1])
 
