@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import struct
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -145,6 +146,7 @@ def test_a_preempted_node_does_not_register_a_path_that_was_down(san: San, machi
         assert generation == ScsiPath(san.name(2, 1)).registrants().generation
         machine.terminate(one)
         san.wait(1, 2, "A")  # It is given back to multipathd.
+        assert [TWO, TWO] == san.keys()
 
 
 def test_paths_fail_return_and_appear_under_load(san: San, machine: Machine) -> None:
@@ -206,8 +208,11 @@ def test_queued_writes_are_dropped_when_all_paths_are_down(san: San, machine: Ma
     one = suspendable(disk_of(machine, san.map(1), is_alive_interval_ms=3_600_000))
     two = disk_of(machine, san.map(2), 2)
     start(machine.driver, one)
+    # Overwriting an existing block needs no read, so the request that waits is the write itself.
+    write = f"dd of={file_on(machine, one)} bs=4k count=1 iflag=fullblock oflag=direct conv=notrunc,fsync status=none"
+    run("sh", "-c", f"yes first | {write}; sync -f {file_on(machine, one)}")
     san.cut(1, 1, 2)
-    script = f"echo queued > {file_on(machine, one)} && sync {file_on(machine, one)}"
+    script = f"yes queued | {write}"
     with subprocess.Popen(("sh", "-c", script)) as writer:
         san.wait(1, 1, "F")
         san.wait(1, 2, "F")
@@ -236,7 +241,9 @@ def test_queued_writes_are_dropped_when_all_paths_are_down(san: San, machine: Ma
 
 def test_an_encrypted_partition_with_a_standby_path(san: San, machine: Machine) -> None:
     """The map is also renamed while it is online."""
-    run("sfdisk", "-q", str(san.file), said="2048,100000\n")
+    with san.file.open("r+b") as file:
+        # A DOS partition table with one Linux partition.
+        file.write(bytes(446) + struct.pack("<4xB3xII", 0x83, 2048, 100_000) + bytes(48) + b"\x55\xaa")
     san.connect(1, 1)
     san.connect(1, 2, standby=True)
     partition = f"/dev/disk/by-id/dm-uuid-part1-{maps.map_at(san.map(1)).uuid}"

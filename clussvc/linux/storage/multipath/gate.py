@@ -17,27 +17,19 @@ import hashlib
 import os
 import re
 import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.storage.multipath import maps
+from clussvc.linux.storage.multipath import maps, multipathd
 from clussvc.linux.storage.multipath.maps import MultipathMap
 from clussvc.linux.storage.multipath.paths import DiskPath, ScsiPath
 
 UDEV: Path = Path("/run/udev")
-TOOL_TIMEOUT_S: Final = 30.0
+UDEVADM_TIMEOUT_S: Final = 10.0
 EVENT_DELAY_S: Final = 20
 """The longest time for which udev delays a new path."""
-
-
-def _run(*argv: str) -> str:
-    """Return the output of a program, or the reason why it has none."""
-    try:
-        done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=TOOL_TIMEOUT_S)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        return str(error)
-    return (done.stdout or done.stderr).strip()
 
 
 def _files_of(uuid: str) -> tuple[Path, Path]:
@@ -46,19 +38,28 @@ def _files_of(uuid: str) -> tuple[Path, Path]:
     return UDEV / f"clussvc-{name}", UDEV / "rules.d" / f"99-clussvc-{name}.rules"
 
 
-def remove_gate(uuid: str) -> None:
-    """Stop delaying the paths of a map, and have multipathd add those that wait, in the background. Raises OSError."""
+def remove_gate(uuid: str, limit_s: float) -> None:
+    """Stop delaying the paths of a map, and have multipathd add those that wait. Raises OSError.
+
+    After ``limit_s``, the adding continues in the background.
+    """
     directory, rule = _files_of(uuid)
     rule.unlink(missing_ok=True)
-    removed = []
-    for file in directory.glob("*"):
-        with contextlib.suppress(FileNotFoundError):
-            removed += [file.name] if file.read_text() else []
-            file.unlink()
-    if removed:
-        _run("sh", "-c", 'exec >/dev/null 2>&1; for path; do multipathd add path "$path"; done &', "sh", *removed)
-    with contextlib.suppress(FileNotFoundError):
-        directory.rmdir()
+
+    def give_back() -> None:
+        for file in directory.glob("*"):
+            with contextlib.suppress(OSError):
+                if file.read_text():
+                    multipathd.command("add", "path", file.name)
+                file.unlink()
+        # The disk may have been reserved again meanwhile.
+        if not rule.exists():
+            with contextlib.suppress(OSError):
+                directory.rmdir()
+
+    thread = threading.Thread(target=give_back, name="give-back-paths", daemon=True)
+    thread.start()
+    thread.join(limit_s)
 
 
 class PathGate:
@@ -71,7 +72,7 @@ class PathGate:
 
     def has_own_key(self) -> bool:
         """Return whether multipathd registers a key of its own on this disk, as it does for fence_mpath."""
-        return _run("multipathd", "getprkey", "map", self.disk.directory.name).startswith("0x")
+        return multipathd.command("getprkey", "map", self.disk.directory.name).startswith("0x")
 
     def install(self) -> None:
         """Begin to delay new paths."""
@@ -89,7 +90,11 @@ class PathGate:
             f'ACTION=="add", SUBSYSTEM=="block", ENV{{DEVTYPE}}=="disk", ATTRS{{wwid}}=="{pattern}", '
             f"RUN+=\"/bin/sh -c '{script}'\"\n"
         )
-        _run("udevadm", "control", "--reload", "--timeout", "2")
+        # Otherwise udev notices the rule by itself within a few seconds.
+        with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+            subprocess.run(
+                ("udevadm", "control", "--reload"), capture_output=True, check=False, timeout=UDEVADM_TIMEOUT_S
+            )
 
     def members(self) -> dict[str, bool]:
         """Return the paths in the map, and whether the kernel uses each."""
@@ -110,7 +115,7 @@ class PathGate:
     def take_out(self, name: str) -> None:
         """Remove a path from the map, and let it wait."""
         (self._directory / name).write_text("removed\n")
-        answer = _run("multipathd", "del", "path", name)
+        answer = multipathd.command("del", "path", name)
         if name in self.members():
             raise OSError(0, f"multipathd did not remove the unregistered path {name} ({answer})")
 
@@ -118,7 +123,7 @@ class PathGate:
         """End the wait of a path, which has been registered."""
         file = self._directory / name
         if file.read_text() and name not in self.members():
-            answer = _run("multipathd", "add", "path", name)
+            answer = multipathd.command("add", "path", name)
             if name not in self.members():
                 raise OSError(0, f"multipathd did not add the path {name} ({answer})")
         self.forget(name)

@@ -74,7 +74,7 @@ class MultipathDisks:
         gate.install()
         registered = registration.take_over(paths_of(gate.disk), gate.disk.stable_name, key)
         if not registered:
-            remove_gate(gate.disk.uuid)
+            remove_gate(gate.disk.uuid, RELEASE_STEP_S)
             return False
         self._start(PathKeeper(gate, key, registered, self._resource.log_information))
         return True
@@ -131,11 +131,11 @@ def lost_reservation(record: Mapping[str, Any], *, alone: bool = False) -> str:
 
 def release(record: Mapping[str, Any], limit_s: float | None) -> None:
     """Release the reservations, unless another volume of the same volume group uses the disks or is about to."""
-    step_s = RELEASE_STEP_S if limit_s is None else min(RELEASE_STEP_S, limit_s / 3)
+    step_s = RELEASE_STEP_S if limit_s is None else min(RELEASE_STEP_S, limit_s / 4)
     for entry in record.get("multipath", ()):
         with contextlib.ExitStack() as locked, contextlib.suppress(OSError):
             if disk := maps.map_with_uuid(entry["uuid"]):
                 if record.get("volume") and (not _lock(disk, locked) or maps.has_holders(entry["device"])):
                     continue
                 registration.release(paths_of(disk), record["key"], step_s)
-            remove_gate(entry["uuid"])
+            remove_gate(entry["uuid"], step_s)
