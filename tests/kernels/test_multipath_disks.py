@@ -25,7 +25,7 @@ from tests.adapters.resources.conftest import Driver, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, suspendable
 from tests.adapters.resources.types.disk.machine import Machine, machine
 from tests.adapters.resources.types.disk.test_layers import QUICK_KEY, another_node, volumes_of
-from tests.adapters.resources.types.disk.test_suspension import checksum
+from tests.adapters.resources.types.disk.test_suspension import checksum, uuid_of
 from tests.kernels.san import WAIT_S, San, needs_multipath, run
 
 __all__ = ["machine"]
@@ -296,7 +296,7 @@ def test_two_volumes_share_the_reservation(san: San, machine: Machine) -> None:
 
 def test_no_reservation_beside_earlier_releases_or_foreign_keys(san: San, machine: Machine) -> None:
     formatted(san, 1)
-    one = disk_of(machine, san.map(1))
+    one = disk_of(machine, san.map(1), Signature=uuid_of(str(san.file)))
     start(machine.driver, replace(one, level=1))
     assert [] == san.keys()
     stop(machine.driver, one)
