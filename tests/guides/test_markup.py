@@ -7,20 +7,20 @@ import pytest
 from tests.file_servers.guides import FILE_SERVER_GUIDES
 from tests.guides.catalog import DOCS, GUIDES
 from tests.guides.markup import Checks, MarkupError, parse, split_commands
-from tests.kernels.guides import KERNEL_GUIDES
 from tests.sites.guides import SITE_GUIDES
 
 NOT_GUIDES = {
     "how-to/ansible.md",
     "how-to/mirrored-disk.md",
+    "how-to/multipath.md",
     "operations/faq.md",
     "operations/rolling-upgrade.md",
     "operations/troubleshooting.md",
 }
 """Pages for look-up, and those that tests/releases (the upgrade), script/test-ansible and
-script/test-machines cover."""
+script/test-machines cover. The lab has no multipath devices."""
 
-ALL_GUIDES = GUIDES + SITE_GUIDES + FILE_SERVER_GUIDES + KERNEL_GUIDES
+ALL_GUIDES = GUIDES + SITE_GUIDES + FILE_SERVER_GUIDES
 each_guide = pytest.mark.parametrize("guide", ALL_GUIDES, ids=lambda guide: guide.path.stem)
 
 
