@@ -22,6 +22,7 @@ from clussvc.model.user_input.known_settings import (
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.resources.connections.settings import reset_mistakes
 from clussvc.resources.known_types import find_type
+from clussvc.resources.later_properties import level_mistakes
 from clussvc.resources.probe_ports import probe_port_mistakes
 from clussvc.resources.server_mistakes import server_mistakes
 
@@ -45,7 +46,7 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
         found = [*setting_problems(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
         found += _of_disk(config, owner)
-        found += _of_network_name(config, owner)
+        found += level_mistakes(config, owner)
         found += reset_mistakes(config, owner)
         found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
     else:
@@ -77,12 +78,6 @@ def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
         if 0 < (value := getattr(resource, attribute) or 0) < limit_ms:
             reason = f"it is in milliseconds; for {value} seconds write {value * 1_000}"
             yield SettingProblem(name=name, reason=reason, certain=False)
-
-
-def _of_network_name(config: Config, resource: Resource) -> Iterator[SettingProblem]:
-    if resource.type == "Network Name" and resource.private.get("SecureUpdates") and config.level < 2:
-        reason = "it needs functional level 2; upgrade all nodes, then run 'cluster /upgrade'"
-        yield SettingProblem(name="SecureUpdates", reason=reason)
 
 
 def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:

@@ -1,0 +1,28 @@
+"""Properties that earlier releases do not know are refused until all nodes are upgraded."""
+
+from dataclasses import replace
+
+import pytest
+
+from clussvc.resources.mistakes import mistakes_of
+from tests.unit.groups.samples import cluster, group, resource
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "value"),
+    [
+        ("File Server", "Domain", "ad.example.com"),
+        ("File Share", "WriteThrough", 0),
+        ("File Share", "encryptdata", 1),
+        ("NFS Share", "Versions", ("3", "4")),
+        ("Kernel NFS Share", "ManageGroups", 1),
+    ],
+)
+@pytest.mark.parametrize("level", [1, 2])
+def test_file_server_properties_need_level_2(kind, name, value, level):
+    share = replace(resource("share", "FILES"), type=kind, private={"StateFolder": ".state", name: value})
+    config = replace(cluster(group("FILES", 1), share), level=level)
+
+    refused = [each.name for each in mistakes_of(config, share) if "functional level" in each.reason]
+
+    assert ([name] if level == 1 else []) == refused
