@@ -12,7 +12,8 @@ GUIDES = (
         substitutions=DISK_FILES
         | TOLERANT_TIMING
         | {
-            "/mnt/witness": "/srv/shared/witness",
+            # The shared directory of the lab is on a local file system, which is refused as a witness without --force.
+            "/mnt/witness": "/srv/shared/witness --force",
             # Nobody is there to answer a password prompt.
             "cluster file-server join": f"echo {PASSWORD} | cluster file-server join",
             "cluster file-server leave": f"echo {PASSWORD} | cluster file-server leave",
