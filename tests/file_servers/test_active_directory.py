@@ -102,6 +102,9 @@ def test_users_keep_their_access_and_ids_through_password_changes_and_a_crash(se
 @pytest.mark.parametrize("fault", ["stop", "mute"])
 def test_an_outage_of_the_domain_only_degrades_the_group(server, dc, fault):
     share = f"{server.name} Share"
+    if "auditors" not in dc.tool("group", "list"):
+        dc.tool("group", "add", "auditors")
+        dc.tool("group", "addmembers", "auditors", "vera")
     server.join()
     assert "no account AD\\nobody" in server.refused("resource", "set", share, "Security=AD\\nobody,grant,C")
     server.ok("resource", "set", share, "Security=@AD\\Domain Users,grant,C,@AD\\staff,deny,F")
@@ -110,6 +113,7 @@ def test_an_outage_of_the_domain_only_degrades_the_group(server, dc, fault):
     server.client('cp "${KRB5CCNAME#FILE:}" "${KRB5CCNAME#FILE:}.anna"')
     server.kinit("vera")
     assert server.smb("mkdir before") == "ok"
+    server.ok("file-server", "chown", server.name, "AD\\auditors", "data", "--mode", "770")
 
     server.ok("resource", "set", server.resource, "IsAlivePollInterval=1000")
     getattr(dc, fault)()
@@ -119,7 +123,7 @@ def test_an_outage_of_the_domain_only_degrades_the_group(server, dc, fault):
     assert "goes online without it" not in server.ok("log", "show", "--node", server.owner.name)
     server.wait_for_warning(OUTAGE)
     assert OUTAGE in " ".join(server.run("validate").stdout.split())
-    eventually(lambda: server.smb("ls") == "ok", "a ticket is enough", timeout_s=WAIT_S)
+    eventually(lambda: server.smb("pwd") == "ok", "a ticket is enough", timeout_s=WAIT_S)
     assert server.smb("mkdir during") == "ok"
     assert owner_of(server, "during") == owner_of(server, "before")
     server.client('mv "${KRB5CCNAME#FILE:}.anna" "${KRB5CCNAME#FILE:}"')

@@ -45,6 +45,17 @@ RETRY_INTERVAL_S: Final = 5.0
 KEYTAB_INTERVAL_S: Final = 0.5
 STEADY_S: Final = 5.0
 """A winbindd that exits sooner than this is reported, and restarted only after as long a pause."""
+MARKER_SIDS: Final = (
+    "S-1-18-1",
+    *(f"S-1-18-{each}" for each in range(2, 7)),
+    "S-1-5-21-0-0-0-496",
+    "S-1-5-21-0-0-0-497",
+)
+"""SIDs in Kerberos tickets that tell how the user has logged in. Nearly every ticket has the first.
+
+winbindd asks the domain what they are. That fails during an outage, and always with a Samba 4.17 controller. smbd then
+silently drops the user's Unix groups. They are therefore entered into Samba's cache as having no Unix ID.
+"""
 _REJECTIONS: Final = ("ACCESS_DENIED", "NO_TRUST_SAM_ACCOUNT", "LOGON_FAILURE", "ACCOUNT_DISABLED", "TRUST_")
 
 
@@ -116,9 +127,11 @@ class Supervisor:
     def _run_winbindd(self) -> None:
         argv = ["winbindd", "--foreground", "--no-process-group", f"--configfile={self._tools.settings}"]
         argv.append(f"--option=log file={self._state}/log.winbindd")
+        self._cache_as_unmapped(MARKER_SIDS[:1])
         with self._lock:
             prefix = ["unshare", "--net"] if self._isolated else []
             self._winbindd = process = subprocess.Popen(prefix + argv, stdin=subprocess.DEVNULL)
+        threading.Thread(target=self._cache_as_unmapped, args=(MARKER_SIDS[1:],), daemon=True).start()
         try:
             status = process.wait(STEADY_S)
         except subprocess.TimeoutExpired:
@@ -131,6 +144,10 @@ class Supervisor:
                 f"winbindd exited with status {status} right after its start, so domain users cannot log in: see "
                 f"{self._state}/log.winbindd",
             )
+
+    def _cache_as_unmapped(self, sids: Sequence[str]) -> None:
+        for sid in sids:
+            self._tools.net("cache", "add", "--", f"IDMAP/SID2XID/{sid}", "-1:N", "+520w")
 
     def _restart_winbindd(self, *, isolated: bool) -> None:
         with self._lock:
