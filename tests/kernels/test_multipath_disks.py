@@ -296,7 +296,7 @@ def test_two_volumes_share_the_reservation(san: San, machine: Machine) -> None:
 
 def test_no_reservation_beside_earlier_releases_or_foreign_keys(san: San, machine: Machine) -> None:
     formatted(san, 1)
-    one = disk_of(machine, san.map(1), Signature=uuid_of(str(san.file)))
+    one = disk_of(machine, san.map(1), Signature=uuid_of(san.map(1)))
     start(machine.driver, replace(one, level=1))
     assert [] == san.keys()
     stop(machine.driver, one)
