@@ -31,15 +31,19 @@ class _Share:
 
 def translate(exports: Sequence[Export], plan: Plan) -> None:
     """Add the server of these exports to the plan."""
-    root, shares = _root(exports, plan), []
-    for export in exports:
+    root = _root(exports, plan)
+    imported: dict[str, _Share] = {}
+    for export in sorted(exports, key=lambda each: -each.path.rstrip("/").count("/")):
         errors = [*export.errors]
         try:
-            shares += [] if errors else [_share(export, root, plan)]
+            if not errors:
+                _require_inner_exports(export, [each for each in exports if each.path not in imported])
+                imported[export.path] = _share(export, root, plan)
         except Untranslatable as error:
             errors.append(error)
         for each in errors:
             plan.findings.report(each.where, f"{export.path} is left out, because {each}")
+    shares = [imported[each.path] for each in exports if each.path in imported]
     if not shares:
         return
     values: Properties = {"ShareName": shares[0].name, "Path": shares[0].path}
@@ -70,6 +74,14 @@ def _root(exports: Sequence[Export], plan: Plan) -> str:
         problem = f"fsid=0 is kept, so clients of version 3 must now also mount paths without {roots[0].path}"
         plan.findings.report(roots[0].where, f"{problem}; to keep their paths instead, remove fsid=0")
     return roots[0].path if len(roots) == 1 else "/"
+
+
+def _require_inner_exports(export: Export, left_out: Sequence[Export]) -> None:
+    """Raise Untranslatable if an export that is left out would be served with the rights of this one."""
+    for each in left_out:
+        if each is not export and each.path.startswith(f"{export.path.rstrip('/')}/"):
+            problem = f"its clients would reach {each.path}, which is left out"
+            raise Untranslatable(export.where, f"{problem}; correct that export, or remove it to accept this")
 
 
 def _share(export: Export, root: str, plan: Plan) -> _Share:

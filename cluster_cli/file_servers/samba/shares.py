@@ -72,6 +72,9 @@ def translate(share: Section, server: Section, directories: Directories, finding
 
 def _require_files(share: Section, server: Section) -> None:
     """Raise Untranslatable unless the section shares one fixed directory."""
+    if share.name.lower() == "ipc$":
+        problem = "the server provides it itself, so its restrictions on listing shares and on RPC are lost"
+        raise Untranslatable(share.where, f"{problem}; use 'hosts allow' or 'restrict anonymous' in [global]")
     if share.is_on("printable") or share.name.lower() in ("printers", "print$"):
         remedy = "use the template print-server, or remove the section"
         raise Untranslatable(share.where, f"a File Server does not share printers or their drivers; {remedy}")
@@ -158,11 +161,11 @@ def _access(share: Section, server: Section, values: Properties) -> list[str]:
         settings.require_utf8(setting)
         if reason := samba_settings.refusal(setting.name, setting.value, "share"):
             raise Untranslatable(setting.where, f"{setting.name} cannot be set: {reason}")
-    # Security needs accounts that exist, and those of a domain do not until the server has joined it.
-    fields = None if domain.is_member(server) else access.security(share, has_guests="Guest" in values)
+    member = server if domain.is_member(server) else None
+    fields = access.security(share, member, has_guests="Guest" in values)
     if fields:
         values["Security"] = fields
-    return access.as_settings(share) if fields is None else []
+    return access.as_settings(share, member) if fields is None else []
 
 
 def _modules(share: Section, values: Properties) -> list[str]:

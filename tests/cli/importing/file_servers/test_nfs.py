@@ -72,6 +72,11 @@ def test_version_3_is_off_if_it_leads_into_a_stricter_export():
     assert ["3", "4"] == server(planned("/a *(ro)\n/a/b *(rw)\n"))["Versions"]
 
 
+def test_an_export_that_is_left_out_is_not_served_through_its_parent():
+    plan = planned("/a *(rw)\n/a/b *(ro,subtree_check)\n/ab *(ro)\n")
+    assert ["/ab *(ro)"] == server(plan)["ShareAccess"] and "would reach /a/b" in plan.untranslated[-1]
+
+
 def test_exports_d_is_read_once_and_in_order(tmp_path):
     (tmp_path / "exports").write_text("# Nothing here.\n")
     (tmp_path / "exports.d").mkdir()

@@ -147,7 +147,25 @@ def test_id_mappings_are_kept_or_refused(lines, expected):
 
 def test_another_separator_still_denies():
     plan = planned(f'{MEMBER}winbind separator = +\n{SHARE}invalid users = AD+otto +"AD+Temp Staff" root\n')
-    assert 'invalid users = "AD\\otto", "+AD\\Temp Staff", "root"' in shares(plan)["data"]["Settings"]
+    assert ["Everyone", "AD\\otto", "@AD\\Temp Staff", "root"] == shares(plan)["data"]["Security"][::3]
+
+
+@pytest.mark.parametrize(
+    ("lines", "is_imported"),
+    [
+        ("read list = @AD\\temps", False),
+        ("winbind use default domain = yes\ninvalid users = otto", False),
+        ("winbind use default domain = yes\ninvalid users = root\nvalid users = anna", True),
+        ("read list = otto S-1-5-21-1-2-3-1104", True),
+    ],
+)
+def test_a_denial_must_not_depend_on_a_domain_controller(lines, is_imported):
+    plan = planned(f"{MEMBER}{lines}\n{SHARE}")
+    assert is_imported == bool(plan.resources) != any("write its SID" in each for each in plan.untranslated)
+
+
+def test_lost_restrictions_of_ipc_are_reported():
+    assert "listing shares" in planned(f"[IPC$]\nhosts allow = 10.\n{SHARE}").untranslated[0]
 
 
 def test_homes_are_open_only_to_their_owners():
