@@ -19,9 +19,9 @@ def rights(site, path="/data"):
 
 
 def stop_dns(site):
-    """Leave only a DNS server that is not running."""
+    """Leave only a DNS server that is not running. With a source after it, the C library calls every name unknown."""
     write_file(site, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
-    site.run("sed", "-i", "s/^hosts:.*/hosts: files dns/", "/etc/nsswitch.conf")
+    site.run("sed", "-i", "s/^hosts:.*/hosts: dns files/", "/etc/nsswitch.conf")
     write_file(site, "/etc/hosts", "127.0.0.1 localhost\n")
 
 

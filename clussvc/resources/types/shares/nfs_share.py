@@ -38,6 +38,7 @@ from clussvc.resources.type_info import ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares.domain.member import require_visible
 from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, version3
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
@@ -150,6 +151,7 @@ class NFSShare(ResourceType):
             raise ClusterError("not-ready", f"{'; '.join(taken)} ({where}): {REMEDY}")
         if properties.version3 and (obstacles := version3.obstacles(properties, where)):
             raise ClusterError("not-ready", "; ".join(obstacles))
+        self._domain = domain_accounts.joined_server(self.resource)
         self._exports = self._assign(self._available_shares())
         self._names = ClientNames(self._state())
         self._look_up_names()
@@ -157,7 +159,6 @@ class NFSShare(ResourceType):
         argv = [PROGRAM, "-F", "-L", "STDERR", "-f", str(settings), "-p", str(settings.with_name("pid"))]
         if ":" not in where and not _maps_to_ipv6(where):
             argv = [*WITHOUT_IPV6, *argv]
-        self._domain = domain_accounts.joined_server(self.resource)
         if self._domain is not None:
             argv = self._domain.command(*argv)
         environment = WITHOUT_BUS | WITHOUT_BLKID_CACHE | self._prepare_kerberos()
@@ -314,6 +315,9 @@ class NFSShare(ResourceType):
 
     def _assign(self, shares: Mapping[str, Path]) -> tuple[Export, ...]:
         self._state().mkdir(mode=0o700, exist_ok=True)
+        if self._domain is not None:
+            for path in (self._state(), *shares.values()):
+                require_visible(self._domain, path)
         ids = self._unsaved or ExportIds(self._state())
         exports = ids.assign(shares)
         try:

@@ -215,5 +215,5 @@ def _fall_throughs(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
     for index, rule in enumerate(rules):
         if rule.kind in (Kind.WILDCARD, Kind.NETGROUP):
             for later in rules[index + 1 :]:
-                if later.kind not in (rule.kind, Kind.NETGROUP) or re.fullmatch(r"[\d.*?\[\]!-]+", later.client):
+                if later.kind is not rule.kind or re.fullmatch(r"[\d.*?\[\]!-]+", later.client):
                     yield rule, later

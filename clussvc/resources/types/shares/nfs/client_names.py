@@ -151,10 +151,24 @@ def look_up(name: str) -> Answer:
     try:
         found = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
     except OSError as error:
-        return Answer(
-            error=str(error.strerror).lower(), is_unknown=error.errno in (socket.EAI_NONAME, socket.EAI_NODATA)
-        )
+        is_unknown = error.errno in (socket.EAI_NONAME, socket.EAI_NODATA) and _dns_denies(name)
+        return Answer(error=str(error.strerror).lower(), is_unknown=is_unknown)
     return Answer(addresses=tuple(sorted({str(ip_network(str(each[4][0]).partition("%")[0])) for each in found})))
+
+
+def _dns_denies(name: str) -> bool:
+    """Return whether a DNS server says that there is no such host.
+
+    The C library also reports an unknown name if DNS is down and another source follows it in nsswitch.conf.
+    """
+    import dns.exception
+    import dns.resolver
+
+    try:
+        dns.resolver.Resolver().resolve(name, "A", search=True, lifetime=WAIT_S / 2)
+    except (dns.exception.DNSException, OSError) as error:
+        return isinstance(error, dns.resolver.NXDOMAIN)
+    return False
 
 
 def _look_up_netgroup(name: str) -> Answer:

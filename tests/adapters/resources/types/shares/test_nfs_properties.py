@@ -27,6 +27,7 @@ WRONG = [
     ({"Access": ("*.guests.example", "deny", "F", "Everyone", "grant", "C")}, "greater rights of *"),
     ({"ShareAccess": ("data *(rw) @lab(ro)",)}, "greater rights of *"),
     ({"ShareAccess": ("data @lab(rw) *(ro,no_root_squash)",)}, "greater rights of *"),
+    ({"ShareAccess": ("data *.lab.example(ro) @all(rw)",)}, "greater rights of @all"),
     ({"ShareAccess": ("data host (rw)",)}, "without spaces"),
     ({"ShareAccess": ("data host;}(rw)",)}, "is not a client"),
     ({"ShareAccess": ("data *(async)",)}, "'async' is not supported"),
@@ -61,7 +62,7 @@ def test_invalid_properties_are_refused(values, expected):
 
 
 def test_a_pattern_may_have_more_rights_than_the_rest():
-    access = ("data *(ro) @admins(rw,no_root_squash) *.lab.example(rw) 1st-host(deny)",)
+    access = ("data *(ro) @admins(rw) *.lab.example(rw,no_root_squash) 1st-host(deny)",)
     assert not refusal("NFS Share", ShareName="data", Path="/srv", ShareAccess=access)
 
 
