@@ -35,7 +35,7 @@ class JoinedServer:
         self.shell(f"install -d -m 777 {self.mount}/data")
 
     def new_disk(self, name: str) -> str:
-        image = f"/srv/shared/{name}.img"
+        image = f"/srv/shared/{self.lab.directory.name}-{name}.img"
         done = self.lab[1].run("sh", "-c", f"truncate -s 64M {image} && mkfs.ext4 -qF {image}")
         assert not done.returncode, done.stderr
         return image

@@ -1,6 +1,6 @@
 """The guide from a domain and two machines to a share."""
 
-from tests.guides.catalog import DISK_FILES, DISK_NEEDS, TOLERANT_TIMING, Guide, run
+from tests.guides.catalog import DISK_NEEDS, TOLERANT_TIMING, Guide, run
 from tests.lab.domain_controller import PASSWORD, new_domain_lab
 
 GUIDES = (
@@ -8,10 +8,11 @@ GUIDES = (
         page="how-to/active-directory.md",
         needs=(*DISK_NEEDS, "smbd", "smbclient", "samba", "winbindd", "kinit", "nsupdate"),
         setup=new_domain_lab("--nodes 2")
-        + run("NODE1", "truncate -s 64M /srv/shared/files-disk", "mkdir /srv/shared/witness"),
-        substitutions=DISK_FILES
-        | TOLERANT_TIMING
+        + run("NODE1", "truncate -s 64M /srv/shared/domain-disk", "mkdir /srv/shared/witness"),
+        substitutions=TOLERANT_TIMING
         | {
+            # Loop devices are found by the path of their file, so labs that run at once need different names.
+            "/dev/disk/by-id/files-disk": "/srv/shared/domain-disk",
             # The shared directory of the lab is on a local file system, which is refused as a witness without --force.
             "/mnt/witness": "/srv/shared/witness --force",
             # Nobody is there to answer a password prompt.
