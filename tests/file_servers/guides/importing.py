@@ -2,15 +2,15 @@
 
 from pathlib import Path
 
-from tests.guides.catalog import DISK_FILES, DISK_NEEDS, Guide, on_quickstart, run
+from tests.guides.catalog import DISK_NEEDS, Guide, on_quickstart, run
 from tests.lab.domain_controller import new_domain_lab
 
 GUIDES = (
     on_quickstart(
         "how-to/import-file-server.md",
         needs=(*DISK_NEEDS, "smbd", "smbclient", "ganesha.nfsd", "nfs-ls", "rsync", "setfacl"),
-        setup=run("NODE1", "truncate -s 64M /srv/shared/files-disk"),
-        substitutions=DISK_FILES
+        setup=run("NODE1", "truncate -s 64M /srv/shared/imported-files-disk"),
+        substitutions={"/dev/disk/by-id/": "/srv/shared/imported-"}
         | {
             "oldfs:/": "NODE4::all/",  # The lab has no SSH.
             "systemctl disable --now smbd nmbd nfs-server": "smbcontrol smbd shutdown",
