@@ -78,6 +78,7 @@ class FileServerHandler(Handler):
             raise Refused(Report(code="not-online", status=_STATUS_INVALID_STATE, message=message))
         complete = {**complete_private(self.type_info(resource.type), resource.private), **changed}
         start = {"job": name, "arguments": given, "values": complete, "mount_point": found["mount_point"]}
+        start["access_lists"] = [*self._access_lists(resource).values()]
         state = self._ask(target, job_id, start=start)
         if name in _AUDITED:
             self.access.audit("domain-job", f"The File Server {resource.name!r} began {_AUDITED[name]}.", self.author)
@@ -96,6 +97,17 @@ class FileServerHandler(Handler):
             message = f"{node} did not answer: {answer['silent']}. Repeat the command when the node is up."
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
         return dict(answer["state"])
+
+    def _access_lists(self, server: Resource) -> dict[str, tuple[str, ...]]:
+        """Return the Security of the server's shares, by their names."""
+        config = self.config
+        return {
+            each.name: listed
+            for each in config.resources.values()
+            if each.group == server.group and each.type == "File Share"
+            if isinstance(listed := each.private.get("Security"), tuple)
+            if any(one.name == server.name for one in providers_of(config, each, self.access.node_id()))
+        }
 
     def _described(self, server: Resource) -> Plain:
         config, group = self.config, self.config.groups[server.group]
@@ -126,10 +138,7 @@ class FileServerHandler(Handler):
             "addresses": addresses,
             "network_names": names,
             "shares_with_domain_accounts": sorted(
-                each.name
-                for each in config.resources.values()
-                if each.group == group.id and "\\" in str(each.private.get("Security", ""))
-                if any(one.name == server.name for one in providers_of(config, each, self.access.node_id()))
+                name for name, listed in self._access_lists(server).items() if "\\" in "".join(listed)
             ),
             "values": {
                 each.name: server.private[each.name] for each in domains.PROPERTIES if each.name in server.private

@@ -134,7 +134,7 @@ class FileShare(ResourceType):
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Samba and its modules are installed, and that the users and groups of the access list exist."""
-        unknown = _unknown_accounts(values, in_domain=True)  # The share's server is not known here.
+        unknown = _unknown_accounts(values, in_domain=None)
         return (*FileServer.ready(_of_own_server(values)), *checks.missing_modules(values), *unknown)
 
     @classmethod
@@ -395,11 +395,14 @@ def _directories_in(directory: Path) -> Iterator[str]:
                 yield each.name
 
 
-def _unknown_accounts(values: Mapping[str, PropertyValue], *, in_domain: bool) -> tuple[str, ...]:
-    """Report the accounts that the node lacks. It does not know those of a server's domain."""
+def _unknown_accounts(values: Mapping[str, PropertyValue], *, in_domain: bool | None) -> tuple[str, ...]:
+    """Report the accounts that the node lacks. It does not know those of a server's domain.
+
+    ``in_domain`` is None if the share's server is not known.
+    """
     access = smb_conf.access_of(values)
     users, groups = (
-        [who for who in those if not (in_domain and accounts.is_domain_account(who))]
+        [who for who in those if not (in_domain is not False and accounts.is_domain_account(who))]
         for those in (access.users, access.groups)
     )
-    return missing(users=users, groups=groups)
+    return missing(users=users, groups=groups) or tuple(accounts.invisible_accounts(values) if in_domain else ())

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources import domains
-from clussvc.resources.types.shares.domain import joining, keytab, membership
+from clussvc.resources.types.shares.domain import accounts, joining, keytab, membership
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.file_server import FileServer
 
@@ -66,6 +66,16 @@ def test_another_domain_does_not_silently_inherit_the_files(tmp_path):
 def test_settings_cannot_replace_the_id_mapping():
     settings = ("Idmap Config ad:range = 1-2", "idmap config OTHER : range = 3-4")
     assert len(list(membership.overriding_settings({"Settings": settings}, "AD"))) == 1
+
+
+def test_a_joined_server_knows_only_local_files_and_its_domain(tmp_path):
+    (tmp_path / "passwd").write_text("otto:x:2002:2000::/:/bin/false\n")
+    (tmp_path / "group").write_text("office:x:2000:\n")
+    fields = "otto,grant,C,@office,grant,R,@AD\\staff,grant,C,@contractors,deny,F"
+
+    (problem,) = accounts.invisible_accounts({"Security": tuple(fields.split(","))}, tmp_path)
+
+    assert problem.startswith("contractors is not in")
 
 
 def password(name: str, byte: str, indent: str = "    ") -> str:

@@ -16,6 +16,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import domains
 from clussvc.resources.types.shares.domain import joining, keytab, membership
+from clussvc.resources.types.shares.domain.accounts import invisible_accounts
 from clussvc.resources.types.shares.domain.controllers import find_controller
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.domain.supervisor import check_trust, rejected
@@ -65,7 +66,13 @@ def run_job(request: Mapping[str, Any]) -> Result:
     values = {name: tuple(each) if isinstance(each, list) else each for name, each in request["values"].items()}
     server = Server(values=values, mount_point=request["mount_point"])
     if request["job"] == "check":
-        return {"problems": missing_packages()}
+        lists = ({"Security": tuple(each)} for each in request["access_lists"])
+        return {
+            "problems": [
+                *missing_packages(),
+                *(f"Security: {one}" for each in lists for one in invisible_accounts(each)),
+            ]
+        }
     if not server.state.is_absolute():
         raise ClusterError("no-provider", "the server depends on no disk: add that dependency, or set StateFolder")
     if server.mount_point:
