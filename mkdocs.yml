@@ -204,5 +204,5 @@ nav:
           - decisions/console.md
           - decisions/netlink.md
           - decisions/reset-connections.md
-          - decisions/nfs-version-3.md
+          - decisions/nfs-port-mapper.md
           - decisions/libraries.md
