@@ -255,9 +255,14 @@ made_from() { # Prints a hash of the inputs of .venv.
     } | sha256sum | cut -d ' ' -f 1
 }
 
-is_set_up() {
-    [[ -r $stamp && $(<"$stamp") == "$(made_from)" ]] && compgen -G "$root/clussvc/native/_native*.so" >/dev/null
+is_compiled() { # Succeeds if every library of "ext-modules" in pyproject.toml exists.
+    local name
+    for name in _native _rpcbind_redirect; do
+        compgen -G "$root/clussvc/native/$name*.so" >/dev/null || return 1
+    done
 }
+
+is_set_up() { [[ -r $stamp && $(<"$stamp") == "$(made_from)" ]] && is_compiled; }
 
 set_up() { # Creates or updates .venv and the C extension.
     make_venv
@@ -301,6 +306,7 @@ build_venv() {
         --editable '.[dev]' "${plain[@]}") ||
         fail "cannot install the Python packages; see pip's errors above, then run the command again"
     "$venv/bin/python" -c 'import clussvc.native' || fail "the extension was built but cannot be loaded"
+    is_compiled || fail "a library in clussvc/native was not built; remove $venv, then run the command again"
     made_from >"$stamp.new"
     mv "$stamp.new" "$stamp"
 }

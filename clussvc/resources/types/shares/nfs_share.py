@@ -123,13 +123,16 @@ class NFSShare(ResourceType):
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Check the directories and keytab of a running resource, the names of clients, and the settings."""
+        """Check the versions, the names of clients, the settings, and a running resource's directories and keytab."""
         properties = parse(values)
         problems = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
         for index, path in enumerate(properties.paths.values()):
             name = "FurtherShares" if index else "Path"
             if not trial.changed or name in trial.changed:
                 problems += missing_directory(trial, name, path)
+        if properties.version3 and "Versions" in trial.changed:
+            # The ports at the group's address may be those of this resource's own server.
+            problems += [f"Versions: {each}" for each in version3.obstacles(properties, WILDCARD_TEST_ADDRESS)]
         if {"Access", "ShareAccess"} & set(trial.changed):
             problems += check_names(trial, list(properties.rules.values()))
         if not trial.changed or {"Access", "ShareAccess"} & set(trial.changed):

@@ -33,7 +33,8 @@ def obstacles(properties: ServerProperties, address: str) -> list[str]:
         f"{reason}: NFS version 3 needs it, so stop that program" for reason in missing(ports=ports, address=address)
     ]
     if not _library():
-        found.append(f"the compiled library {LIBRARY} is missing on this node: install clussvc again")
+        remedy = "install clussvc again, or in a clone of its source run script/lab, which builds it"
+        found.append(f"the compiled library {LIBRARY} is missing on this node: {remedy}")
     return found
 
 

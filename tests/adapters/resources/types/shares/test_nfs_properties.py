@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from clussvc.admin.list_values import items_of
-from clussvc.resources.types.shares.nfs import client_names, rpc
+from clussvc.resources.types.shares.nfs import client_names, rpc, version3
 from clussvc.resources.types.shares.nfs.access import Level, from_exports
 from clussvc.resources.types.shares.nfs.client_names import Answer, ClientNames
 from clussvc.resources.types.shares.nfs.kerberos import service_realms
@@ -121,6 +121,21 @@ def test_a_mistyped_name_is_refused_if_others_would_lose_rights():
     assert typed("hots(ro) *(rw)").startswith("hots cannot be looked up")
     assert typed("hots(rw) *(ro)").startswith("clussvc-remark:warning hots cannot be looked up")
     assert "ignores the network fd77::/112" in typed("fd77::/112(ro) *(rw)")
+
+
+@pytest.mark.parametrize("online", [False, True])
+def test_version_3_is_refused_where_it_cannot_be_served(monkeypatch, tmp_path, online):
+    def typed(*versions):
+        return rejected("NFS Share", disk=tmp_path, online=online, ShareName="data", Path=".", Versions=versions)
+
+    taken = set()
+    monkeypatch.setattr(version3, "missing", lambda ports, **_: [f"port {x} is in use" for x in taken & {*ports}])
+    assert "" == typed("3", "4")
+    taken.add(rpc.PORTMAP_PORT)
+    assert typed("3", "4").startswith("Versions: port 111 is in use") and "" == typed("4")
+    taken.clear()
+    monkeypatch.setattr(version3, "LIBRARY", "clussvc.native._absent")
+    assert "_absent is missing" in typed("3")
 
 
 def test_keytab_realms(tmp_path):
