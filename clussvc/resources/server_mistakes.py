@@ -1,4 +1,4 @@
-"""Mistakes in the properties of servers: paths that leave the shared disk, and DHCP ranges with addresses in use."""
+"""Mistakes in the properties of servers: paths that leave the shared disk, and conflicts with other resources."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from ipaddress import IPv4Address
 from typing import Final
 
 from clussvc.model.config import Config, Resource
+from clussvc.model.resources.domains import FILE_SERVER
+from clussvc.model.resources.samba_settings import cancellations
 from clussvc.model.user_input.known_settings import SettingProblem
 
 _PATHS_ON_DISK: Final = {
@@ -27,7 +29,7 @@ _ADDRESSES: Final = {"IP Address": ("Address",), "Network Load Balancing": ("Clu
 
 
 def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProblem]:
-    """Yield the resource's paths that leave the shared disk, and its DHCP ranges that contain addresses in use."""
+    """Yield the resource's paths that leave the shared disk, and its values that conflict with other resources."""
     for name in _PATHS_ON_DISK.get(resource.type, ()):
         for item in _items(resource, name):
             path = item.partition("=")[2].strip() if name == "FurtherShares" else item
@@ -36,6 +38,22 @@ def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProbl
                 yield SettingProblem(name=name, reason=reason)
     if resource.type == "DHCP Service":
         yield from _dhcp_range_conflicts(config, resource)
+    if resource.type == FILE_SERVER:
+        yield from _share_conflicts(config, resource)
+
+
+def _share_conflicts(config: Config, server: Resource) -> Iterator[SettingProblem]:
+    """Yield the values of a File Server that rule out a feature of one of its shares."""
+    for share in config.resources.values():
+        if share.type != "File Share" or server.id not in share.depends_on:
+            continue
+        if server.private.get("EncryptData") and share.private.get("Guest"):
+            remedy = "set Guest=0 there, or set EncryptData on the other shares instead"
+            reason = f"the share {share.name!r} has guests, who cannot use encryption; {remedy}"
+            yield SettingProblem(name="EncryptData", reason=reason)
+        # A share's EncryptData wins over the server's Settings.
+        for each in cancellations(_items(server, "Settings"), {**share.private, "EncryptData": 0}):
+            yield SettingProblem(name="Settings", reason=f"in share {share.name!r}, {each}")
 
 
 def _escapes_root(path: str) -> bool:

@@ -9,6 +9,7 @@ from clussvc.global_update.instances import primary_resources_of, resource_insta
 from clussvc.health.model import command, restart_command
 from clussvc.health.primary_address import REPLICA_TYPE, address_mismatches
 from clussvc.model.config import Config, Resource
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
@@ -29,6 +30,8 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
     if Remark.WARNING in remarks:
         yield f"Resource {desired.name!r}: {remarks[Remark.WARNING]}."
     resource, info = config.resources.get(desired.id), find_type(config, desired.type)
+    if resource is not None and resource.type == "NFS Share":
+        yield from _anonymous_user_notes(resource.name, resource.private, desired.private)
     if resource is None or info is None or resource.type == BALANCING:
         return
     running = [each for each in (resource, *resource_instances(config, resource)) if each.state is ResourceState.ONLINE]
@@ -58,6 +61,34 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
         )
     else:
         yield f"{subject} applies {names} now, without a restart."
+
+
+def _anonymous_user_notes(
+    name: str, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]
+) -> Iterator[str]:
+    """Warn when an NFS share changes between Access and ShareAccess, which have different anonymous users."""
+    before, after = _shares_with_own_access(old), _shares_with_own_access(new)
+    for share in sorted(before.keys() & after.keys()):
+        if after[share] and not before[share] and "anonuid=" not in after[share]:
+            yield (
+                f"Resource {name!r}: the anonymous user of /{share}, which root on a client becomes, changes from "
+                "4294967294 to 65534. If it owns files, add anonuid=4294967294,anongid=4294967294 to the options."
+            )
+        elif before[share] and not after[share] and "anonuid=4294967294" not in before[share]:
+            yield (
+                f"Resource {name!r}: the anonymous user of /{share}, which root on a client becomes, changes to "
+                "4294967294. If the previous one owns files, change their owner, or keep ShareAccess."
+            )
+
+
+def _shares_with_own_access(values: Mapping[str, PropertyValue]) -> dict[str, str]:
+    """Return each share of an NFS Share with its item of ShareAccess, which may be empty."""
+    access, further = (
+        each if isinstance(each := values.get(name), tuple) else () for name in ("ShareAccess", "FurtherShares")
+    )
+    own = {item.split()[0].strip("/"): item for item in access if item.strip()}
+    names = (str(values.get("ShareName") or ""), *(each.partition("=")[0].strip() for each in further))
+    return {name.strip("/"): own.get(name.strip("/"), "") for name in names if name}
 
 
 def _server_restart_notes(config: Config, replica: Resource, remarks: Mapping[Remark, str]) -> Iterator[str]:

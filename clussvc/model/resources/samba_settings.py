@@ -16,6 +16,8 @@ MODULES: Final = "vfsobjects"
 ENCRYPTION: Final = "serversmbencrypt"
 ACCESS_LISTS: Final = frozenset(("readonly", "writeable", "validusers", "invalidusers", "readlist", "writelist"))
 """The parameters that ``Security`` generates. A share without ``Security`` may set them."""
+_NEEDED_BY: Final = {"ntaclsupport": ("WindowsAcls",), "easupport": ("Streams", "MacClients")}
+"""Parameters that must not be turned off while one of these properties is set."""
 
 
 def _keys(names: str) -> list[str]:
@@ -194,3 +196,12 @@ def problems(lines: Iterable[str], scope: Scope) -> Iterator[str]:
             yield f"Settings: {name!r} is given twice, perhaps under another name; keep one"
         else:
             seen.add(key)
+
+
+def cancellations(lines: Iterable[str], properties: Mapping[str, object]) -> Iterator[str]:
+    """Yield a problem for each line that would turn off a feature which one of the properties turns on."""
+    for name, value in map(split, lines):
+        needing = _NEEDED_BY.get(key_of(name), ()) if is_false(value) else ()
+        for each in ("EncryptData",) if key_of(name) == ENCRYPTION else needing:
+            if properties.get(each):
+                yield f"{name!r} would cancel {each}; remove one of them"

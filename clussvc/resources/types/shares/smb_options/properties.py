@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import samba_settings
-from clussvc.model.resources.samba_settings import ACCESS_LISTS, ENCRYPTION, key_of, split
+from clussvc.model.resources.samba_settings import ACCESS_LISTS, key_of, split
 from clussvc.resources.type_info import PropertyInfo
 
 Values = Mapping[str, PropertyValue]
@@ -32,8 +32,6 @@ SHARE_PROPERTIES: Final = (
     _switch("EncryptData", "1: access to this share must be encrypted, which needs SMB 3."),
     PropertyInfo(name="Settings", kind="M", doc="Further lines of the share's section of smb.conf, as NAME = VALUE."),
 )
-_NEEDED_BY: Final = {"ntaclsupport": ("WindowsAcls",), "easupport": ("Streams", "MacClients")}
-"""Parameters that must not be turned off while one of these properties is set."""
 
 
 def settings_of(values: Values) -> tuple[str, ...]:
@@ -69,8 +67,4 @@ def share_problems(values: Values) -> Iterator[str]:
 
 def cancelled(values: Values) -> Iterator[str]:
     """Yield the Settings that would turn off a feature which a property turns on."""
-    for name, value in map(split, settings_of(values)):
-        needing = _NEEDED_BY.get(key_of(name), ()) if samba_settings.is_false(value) else ()
-        for each in ("EncryptData",) if key_of(name) == ENCRYPTION else needing:
-            if values.get(each):
-                yield f"Settings: {name!r} would cancel {each}; remove one of them"
+    return (f"Settings: {each}" for each in samba_settings.cancellations(settings_of(values), values))

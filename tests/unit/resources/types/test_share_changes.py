@@ -1,0 +1,44 @@
+"""Changes of a file server that affect its shares or their files are refused or explained when they are typed."""
+
+from dataclasses import replace
+
+import pytest
+
+from clussvc.admin.checks.change_effects import effect_notes
+from clussvc.admin.checks.property_mistakes import mistake_refusal
+from clussvc.global_update.updates import SetResourceProperties
+from tests.unit.groups.samples import cluster, group, resource
+
+
+@pytest.mark.parametrize(
+    ("change", "feature"), [({"EncryptData": 1}, "Guest"), ({"Settings": ("nt acl support = no",)}, "WindowsAcls")]
+)
+def test_a_server_cannot_rule_out_a_feature_of_its_share(change, feature):
+    def refusal(value, depends_on):
+        server = resource("server", "FILES", type="File Server", private={})
+        share = resource("public", "FILES", type="File Share", private={feature: value}, depends_on=depends_on)
+        config = replace(cluster(group("FILES", 1), server, share), level=2)
+        return mistake_refusal(config, SetResourceProperties(resource=server.id, private=change), [])
+
+    message = refusal(1, ("server",)).message
+    assert "share 'public'" in message and feature in message
+    assert refusal(0, ("server",)) is None and refusal(1, ()) is None
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ((), ("/data *(rw)",), "from 4294967294 to 65534"),
+        (("data *(rw)",), (), "changes to 4294967294"),
+        ((), ("data *(rw,anonuid=4294967294,anongid=4294967294)",), ""),
+        (("data *(ro)",), ("data *(rw)",), ""),
+    ],
+)
+def test_a_change_of_the_anonymous_nfs_user_gets_a_note(old, new, expected):
+    before, after = (
+        resource("nfs", "FILES", type="NFS Share", private={"ShareName": "data", "Path": "data", "ShareAccess": each})
+        for each in (old, new)
+    )
+    notes = [each for each in effect_notes(cluster(group("FILES", 1), before), after, {}) if "anonymous" in each]
+
+    assert bool(expected) == bool(notes) and expected in "".join(notes)
