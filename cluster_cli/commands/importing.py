@@ -121,7 +121,9 @@ def _carry_out(plan: Plan, target: _Target, creates: bool) -> Screen:
         lines.append(f"Nothing was changed. The cluster would refuse the import: {_reason(refused)}")
     else:
         lines += [f"It was not checked against a cluster, because {target.unchecked}."] if target.unchecked else []
-        advice = "" if session.whatif else " Repeat the command with /yes to create these groups, offline."
+        lacks_group = isinstance(plan, SharesPlan) and not plan.destination.providers
+        options = "/address:ADDRESS/PREFIX, /disk:DEVICE and /yes" if lacks_group else "/yes"
+        advice = "" if session.whatif else f" Repeat the command with {options} to create these groups, offline."
         lines.append(f"Nothing was changed.{advice}")
     data |= {"complete": not plan.untranslated, "changed": creates and bool(changes)}
     data |= {"checked": creates or not target.unchecked, "refused": refused and _reason(refused)}
@@ -171,6 +173,8 @@ def _target(session: Session, *, required: bool) -> _Target:
     except (ClusterError, CommandRefused):
         if session.target == "config":
             session.note("'config' was read as the name of a cluster; did you mean 'cluster config import-from'?")
+        if session.whatif:
+            session.note("A dry run checks the import against a cluster. Without one, use: cluster import FILE...")
         if required:
             raise
         return _Target(session=session, unchecked="none could be reached")

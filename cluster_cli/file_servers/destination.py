@@ -13,8 +13,8 @@ from cluster_cli.session import CommandFailed, Session
 DEFAULT_GROUP: Final = "FILES"
 OPTIONS: Final = ("group", "address", "disk", "mount")
 NEEDS_GROUP: Final = (
-    "Give the address and the disk of the new group, as in --address 192.0.2.50/24 --disk /dev/disk/by-id/NAME, or "
-    "name an existing group with --group."
+    "Give the address and the disk of the new group, as in 'cluster config import-from FILE --address 192.0.2.50/24 "
+    "--disk /dev/disk/by-id/NAME', or name an existing group there with --group."
 )
 _ADDRESS_TYPES: Final = ("IP Address", "IPv6 Address")
 

@@ -66,6 +66,8 @@ class Plan:
     resources: list[PlannedResource] = field(default_factory=list)
     steps: list[str] = field(default_factory=list)
     """What remains to be done for the accounts before the group comes online."""
+    later_steps: list[str] = field(default_factory=list)
+    """What remains to be done once it is online."""
 
     @property
     def untranslated(self) -> list[str]:
@@ -95,6 +97,7 @@ class Plan:
         sections = (
             ("Directories:", [f"{old} -> {new}" for old, new in self.directories.used.items()]),
             ("Before the group comes online:", self.steps),
+            ("When the group is online:", self.later_steps),
             ("Notes:", self.findings.notes),
             ("Not translated:", self.untranslated),
         )
@@ -113,6 +116,7 @@ class Plan:
             "groups": [group | {"resources": resources}] if resources else [],
             "directories": [{"old": old, "new": new} for old, new in self.directories.used.items()],
             "steps": self.steps,
+            "later_steps": self.later_steps,
             "notes": self.findings.notes,
             "not_translated": self.untranslated,
         }

@@ -51,6 +51,7 @@ def translate(exports: Sequence[Export], plan: Plan) -> None:
         values["FurtherShares"] = [f"{each.name}={each.path}" for each in shares[1:]]
     values["ShareAccess"] = [" ".join((each.name, *each.entries)) for each in shares]
     values["Versions"] = ["3", "4"] if _is_safe_in_version3(shares, plan) else ["4"]
+    _report_root(exports, root, plan, has_version3="3" in values["Versions"])
     if "3" in values["Versions"]:
         plan.steps.append("NFS version 3 needs port 111: stop rpcbind on every node, or set Versions=4.")
     if any(re.search(r"sec=[\w:]*krb5", entry) for each in shares for entry in each.entries):
@@ -70,10 +71,18 @@ def _root(exports: Sequence[Export], plan: Plan) -> str:
     if roots[1:]:
         problem = f"{roots[0].path} has fsid=0 too, and a server has one root, so clients mount the full paths"
         plan.findings.report(roots[1].where, f"{problem}; remove fsid=0 from all but one export to keep its paths")
-    elif roots and roots[0].path != "/":
-        problem = f"fsid=0 is kept, so clients of version 3 must now also mount paths without {roots[0].path}"
-        plan.findings.report(roots[0].where, f"{problem}; to keep their paths instead, remove fsid=0")
     return roots[0].path if len(roots) == 1 else "/"
+
+
+def _report_root(exports: Sequence[Export], root: str, plan: Plan, *, has_version3: bool) -> None:
+    """Report that version 3 clients must mount the paths of version 4, if those differ."""
+    for export in (each for each in exports if each.path == root != "/"):
+        change = f"clients of version 3 must mount paths without {root}"
+        if has_version3:
+            problem = f"the paths of version 3 are left out, because both versions use those of fsid=0, so {change}"
+            plan.findings.report(export.where, f"{problem}; to keep their paths instead, remove fsid=0")
+        else:
+            plan.findings.note(export.where, f"fsid=0 is kept; if you turn version 3 on, {change}")
 
 
 def _require_inner_exports(export: Export, left_out: Sequence[Export]) -> None:

@@ -18,6 +18,8 @@ from cluster_cli.file_servers.samba.syntax import Configuration, Section
 FILE_SHARE: Final = "File Share"
 _COSMETIC: Final = frozenset(map(key_of, ("workgroup", "server string", "log level", "socket options", "deadtime")))
 """Settings in which an existing server may differ from the old one, because they do not affect access."""
+_NO_GUESTS: Final = "map to guest = Never"
+"""Samba's default, which a share with Guest would change."""
 
 
 def translate(configuration: Configuration, plan: Plan) -> None:
@@ -28,7 +30,7 @@ def translate(configuration: Configuration, plan: Plan) -> None:
     try:
         values = server.translate(general, destination.addresses, plan.findings)
         if any(each.is_on("guest ok") for each in configuration.shares) and "map to guest" not in general.settings:
-            values["Settings"] = [*values.get("Settings", ()), "map to guest = Never"]  # Guest would change it.
+            values["Settings"] = [*values.get("Settings", ()), _NO_GUESTS]
         _check_existing(general, values, existing, plan)
     except Untranslatable as error:
         errors.append(error)
@@ -43,10 +45,21 @@ def translate(configuration: Configuration, plan: Plan) -> None:
     if not configuration.shares:
         plan.findings.report(general.where.file, "it defines no share; check whether it was cut off")
     if created and not existing:
+        if "map to guest" not in general.settings and _NO_GUESTS in values.get("Settings", ()):
+            _explain_guest_mapping(general, values, created, plan)
         plan.resources.append(PlannedResource(name=name, type=FILE_SERVER, private=values, needs=destination.providers))
         _add_steps(name, values, plan)
     plan.resources += created
     _note_unused_defaults(configuration, plan)
+
+
+def _explain_guest_mapping(general: Section, values: Properties, created: list[PlannedResource], plan: Plan) -> None:
+    """Explain the line that keeps Samba's default, or remove it if every guest share was left out."""
+    if any(each.private.get("Guest") for each in created):
+        text = "keeps Samba's default, so unknown users do not become guests; remove it from Settings if they should"
+        plan.findings.note(general.where, f"'{_NO_GUESTS}' {text}")
+    elif others := [line for line in values.pop("Settings") if line != _NO_GUESTS]:
+        values["Settings"] = others
 
 
 def _share(
@@ -116,10 +129,15 @@ def _add_steps(name: str, values: Properties, plan: Plan) -> None:
     ]
     if "Domain" in values:
         database = "autorid.tdb" if values["IdMapping"] == "autorid" else "winbindd_idmap.tdb"
-        plan.steps += [
-            f"Copy its {database} to {state}/state, or files with the IDs in it will belong to other accounts.",
-            f"Join the domain: cluster file-server join {shlex.quote(name)} --user ADMINISTRATOR",
-        ]
+        plan.steps.append(
+            f"Copy its {database} to {state}/state, or files with the IDs in it will belong to other accounts."
+        )
+        join = f"cluster file-server join {shlex.quote(name)} --user Administrator"
+        if "ComputerName" in values:
+            effect = f"This takes over the account {values['ComputerName']}, which locks the old server out"
+            plan.later_steps.append(f"Join the domain. {effect}: {join} --reuse-account")
+        else:
+            plan.later_steps.append(f"Join the domain: {join}")
 
 
 def _note_unused_defaults(configuration: Configuration, plan: Plan) -> None:

@@ -17,6 +17,7 @@ HOST_LISTS: Final = ("hosts allow", "hosts deny")
 _HANDLED: Final = (
     *domain.ROLE_PARAMETERS, *domain.OLD_MAPPING_PARAMETERS, "netbios name", "interfaces", "bind interfaces only",
     "passdb backend", "clustering", "registry shares", "root directory", "winbind separator", "server smb encrypt",
+    "netbios aliases",
 )  # fmt: skip
 _FOR_MEMBERS: Final = ("idmap", "winbind", "template ", "realm", "password server")
 _MAY_BE_DROPPED: Final = ("max smbd processes", "server max protocol", "machine password timeout")
@@ -107,6 +108,10 @@ def _report_elsewhere(server: Section, is_member: bool, findings: Findings) -> N
     if server.value("netbios name") and not is_member:
         remedy = "point the old name to the group's address in the DNS"
         findings.note(server.place("netbios name"), f"the server is named after its resource; {remedy}")
+    if aliases := split_list(server.value("netbios aliases")):
+        remedy = f"point them to the group's address, or set Aliases={','.join(aliases)} on its Network Name"
+        remedy += ", and add HOST/ALIAS to the service principal names of the computer account" * is_member
+        findings.note(server.place("netbios aliases"), f"netbios aliases must become names in the DNS; {remedy}")
     if server.value("winbind separator", "\\") != "\\":
         text = "winbind separator becomes a backslash, also in the shares' user lists; change other files yourself"
         findings.note(server.place("winbind separator"), text)

@@ -13,7 +13,7 @@ _REASONS: Final = {
         winbindd:socket dir, winbindd:privileged socket dir, panic action
     """,
     "the server uses port 445 without NetBIOS, so clients find it by DNS": """
-        smb ports, server smb transports, disable netbios, nbt client socket address, netbios aliases, netbios scope,
+        smb ports, server smb transports, disable netbios, nbt client socket address, netbios scope,
         local master, domain master, preferred master, os level, browse list, enhanced browsing, lm announce,
         lm interval, remote announce, remote browse sync, wins support, wins server, wins proxy, wins hook, dns proxy,
         name resolve order, nmbd bind explicit broadcast, time server

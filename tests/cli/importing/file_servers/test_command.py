@@ -45,6 +45,14 @@ def test_a_preview_needs_no_cluster_and_no_options(tmp_path):
     assert {"old": "/home", "new": "/srv/FILES/home"} in data["directories"]
 
 
+def test_a_preview_without_a_cluster_names_a_command_that_works(tmp_path):
+    file = str(SAMPLES / "debian.conf")
+    assert "with /address:ADDRESS/PREFIX, /disk:DEVICE and /yes" in run_cli(tmp_path / "none", ["import", file]).stdout
+
+    done = run_cli(tmp_path / "none", ["import", file, "/whatif"])
+    assert "Without one, use: cluster import FILE" in done.stdout + done.stderr
+
+
 @pytest.mark.parametrize(
     ("options", "text", "problem"),
     [

@@ -64,7 +64,10 @@ def test_a_root_keeps_the_paths_of_version_4():
     assert ("/", "export", ["/home=export/home"]) == tuple(
         map(server(plan).get, ("ShareName", "Path", "FurtherShares"))
     )
-    assert "clients of version 3" in plan.untranslated[0] and "outside the root" in plan.untranslated[1]
+    assert "outside the root" in plan.untranslated[0] and "clients of version 3" in plan.untranslated[1]
+
+    plan = planned("/export *(rw,fsid=0)\n/export/home *(ro)\n")
+    assert ["4"] == server(plan)["Versions"] and "fsid=0" not in "".join(plan.untranslated)
 
 
 def test_version_3_is_off_if_it_leads_into_a_stricter_export():

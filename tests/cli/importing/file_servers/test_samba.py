@@ -126,7 +126,23 @@ def test_a_domain_member_keeps_its_ids():
     assert "idmap config OFFICE : schema_mode = rfc2307" in server.pop("Settings")
     mapping = {"IdMapping": "ad", "IdRange": "10000-999999", "OtherIdRange": "3000-7999"}
     assert {"Domain": "ad.example.com", "ComputerName": "FS1", **mapping} == server
-    assert "cluster file-server join 'FILES Server'" in plan.steps[-1] and not plan.untranslated
+    assert "cluster file-server join 'FILES Server'" in plan.later_steps[0] and not plan.untranslated
+    assert plan.later_steps[0].endswith("--reuse-account") and "join" not in "".join(plan.steps)
+
+
+def test_notes_are_in_line_order_and_aliases_get_a_remedy():
+    notes = planned(f"[global]\nnetbios aliases = files old\nprinting = bsd\nlog file = /x\n{SHARE}").findings.notes
+
+    assert ["line 2", "line 3", "line 4"] == [each.split(": ")[0].split(", ")[1] for each in notes]
+    assert "Aliases=files,old" in notes[0]
+
+
+@pytest.mark.parametrize("is_imported", [True, False])
+def test_the_guest_mapping_is_kept_and_explained_only_for_an_imported_share(is_imported):
+    plan = planned(f"{SHARE}[scan]\npath = /scan\nguest ok = yes\n{'' if is_imported else 'available = no'}")
+
+    assert is_imported == ("map to guest = Never" in of_type(plan, "File Server")[0].get("Settings", ()))
+    assert is_imported == any("'map to guest = Never' keeps" in each for each in plan.findings.notes)
 
 
 @pytest.mark.parametrize(
