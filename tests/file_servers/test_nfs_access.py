@@ -2,6 +2,7 @@
 
 import pytest
 
+from clussvc.resources.types.shares.nfs import version3
 from tests.adapters.resources.types.conftest import FIRST, rejected
 from tests.adapters.resources.types.shares.test_nfs_exports import change
 from tests.file_servers.nfs_site import *  # noqa: F403
@@ -126,6 +127,7 @@ def test_ganesha_rejects_mistakes(name, item, expected):
 
 
 @pytest.mark.parametrize("name", ["/srv/nfs/data", "/"])
-def test_ganesha_accepts_valid_settings(name):
+def test_ganesha_accepts_valid_settings(name, monkeypatch):
+    monkeypatch.setattr(version3, "missing", lambda **_: ())  # This machine may run rpcbind.
     values = {"Settings": ("MDCACHE.Dir_Chunk=0",), "ShareSettings": (f"{name}:Attr_Expiration_Time=0",)}
     assert not rejected("NFS Share", ShareName=name, Path="/srv/data", Versions=("3",), **values)

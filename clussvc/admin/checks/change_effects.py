@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
@@ -29,6 +30,8 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
     """
     if Remark.WARNING in remarks:
         yield f"Resource {desired.name!r}: {remarks[Remark.WARNING]}."
+    if desired.type in ("File Server", "File Share"):
+        yield from _module_option_notes(config.resources.get(desired.id), desired)
     resource, info = config.resources.get(desired.id), find_type(config, desired.type)
     if resource is not None and resource.type == "NFS Share":
         yield from _anonymous_user_notes(resource.name, resource.private, desired.private)
@@ -63,6 +66,18 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
         yield f"{subject} applies {names} now, without a restart."
 
 
+def _module_option_notes(before: Resource | None, after: Resource) -> Iterator[str]:
+    """Advise a test of new options of Samba's modules. ``testparm`` accepts any, and so does the health check."""
+    old, new = _items(before.private if before else {}, "Settings"), _items(after.private, "Settings")
+    if names := [found[1] for line in new if line not in old and (found := re.match(r"\s*(\w+:[^=]*?)\s*=", line))]:
+        yield f"Resource {after.name!r}: Samba cannot check {', '.join(names)}. Connect to a share to test the change."
+
+
+def _items(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:
+    found = values.get(name)
+    return found if isinstance(found, tuple) else ()
+
+
 def _anonymous_user_notes(
     name: str, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]
 ) -> Iterator[str]:
@@ -83,9 +98,7 @@ def _anonymous_user_notes(
 
 def _shares_with_own_access(values: Mapping[str, PropertyValue]) -> dict[str, str]:
     """Return each share of an NFS Share with its item of ShareAccess, which may be empty."""
-    access, further = (
-        each if isinstance(each := values.get(name), tuple) else () for name in ("ShareAccess", "FurtherShares")
-    )
+    access, further = _items(values, "ShareAccess"), _items(values, "FurtherShares")
     own = {item.split()[0].strip("/"): item for item in access if item.strip()}
     names = (str(values.get("ShareName") or ""), *(each.partition("=")[0].strip() for each in further))
     return {name.strip("/"): own.get(name.strip("/"), "") for name in names if name}

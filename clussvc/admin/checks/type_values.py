@@ -104,7 +104,13 @@ def _quoting_hint(resource: Resource, names: tuple[str, ...]) -> str:
     """Return a hint on quoting commas, if a list with several items was refused."""
     lists = (name for name in names if isinstance(value := resource.private.get(name), tuple) and len(value) > 1)
     name = next((each for each in lists if each in FREE_TEXT_LISTS), None)
-    return f". {how_to_quote(name)}" if name else ""
+    if name is None:
+        return ""
+    items = resource.private[name]
+    # Samba's lists are split only before NAME=. With spaces around it, that is a parameter and not part of a value.
+    if resource.type in ("File Server", "File Share") and isinstance(items, tuple) and all(" = " in x for x in items):
+        return ""
+    return f". {how_to_quote(name)}"
 
 
 def _server_problems(

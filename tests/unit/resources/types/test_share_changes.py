@@ -6,6 +6,7 @@ import pytest
 
 from clussvc.admin.checks.change_effects import effect_notes
 from clussvc.admin.checks.property_mistakes import mistake_refusal
+from clussvc.admin.checks.type_values import _quoting_hint
 from clussvc.global_update.updates import SetResourceProperties
 from tests.unit.groups.samples import cluster, group, resource
 
@@ -42,3 +43,22 @@ def test_a_change_of_the_anonymous_nfs_user_gets_a_note(old, new, expected):
     notes = [each for each in effect_notes(cluster(group("FILES", 1), before), after, {}) if "anonymous" in each]
 
     assert bool(expected) == bool(notes) and expected in "".join(notes)
+
+
+def test_only_a_new_option_of_a_samba_module_gets_a_note():
+    old = ("recycle:keeptree = yes",)
+    before, after = (
+        resource("share", "FILES", type="File Share", private={"Settings": each})
+        for each in (old, (*old, "oplocks = no", "full_audit:success = mkdir"))
+    )
+    note = next(effect_notes(cluster(group("FILES", 1), before), after, {}))
+
+    assert "Samba cannot check full_audit:success. Connect" in note
+
+
+@pytest.mark.parametrize(
+    ("lines", "has_hint"), [(("valid users = a, b", "oplocks = no"), False), (("preexec = env A=1", "B=2"), True)]
+)
+def test_quoting_is_suggested_only_if_a_samba_line_may_have_been_split(lines, has_hint):
+    share = resource("share", "FILES", type="File Share", private={"Settings": lines})
+    assert has_hint == bool(_quoting_hint(share, ("Settings",)))

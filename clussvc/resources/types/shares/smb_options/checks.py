@@ -26,6 +26,8 @@ _IGNORED: Final = (
     (r"Global parameter (.*) found in service", "{!r} applies to the whole server; put it in a File Server's Settings"),
 )
 """Messages with which Samba skips a line and still succeeds."""
+_PROGRESS: Final = re.compile(r"Load smb config files|Loaded services file|Error loading services|Weak crypto|445$")
+"""Lines of ``testparm`` that say nothing about a mistake."""
 
 
 def modules_remedy() -> str:
@@ -117,7 +119,8 @@ def run_testparm(trial: Trial, text: str) -> list[str]:
     if skipped:
         return list(dict.fromkeys(skipped))
     if done.status or "Ignoring invalid value" in done.output:
-        return rejection(trial, "Samba", done.output)
+        reasons = [each.strip(" .") for each in done.output.splitlines() if not _PROGRESS.match(each)]
+        return rejection(trial, "Samba", "; ".join(filter(None, reasons)) or done.output)
     if deprecated := sorted(set(re.findall(r'The "(.*)" option is deprecated', done.output))):
         trial.remark(Remark.WARNING, f"Samba has deprecated {', '.join(map(repr, deprecated))}")
     return []

@@ -33,6 +33,11 @@ def test_testparm_refuses_what_samba_would_skip(line, problem):
     assert problem in found and "s3cret" not in found
 
 
+def test_a_rejection_has_only_the_reason():
+    found = rejected("File Share", **SHARE, Settings=("create mask = 999",))
+    assert "Samba rejects the configuration: Invalid octal number create mask" == found
+
+
 def test_testparm_checks_the_settings_of_a_server():
     assert "" == rejected("File Server", Settings=("deadtime = 5", "create mask = 0600"))
     assert "no parameter 'dead line'" in rejected("File Server", Settings=("dead line = 5",))
