@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.admin.checks.change_effects import effect_notes
+from clussvc.admin.checks.domain_accounts import local_account_notes
 from clussvc.admin.checks.postgresql import postgresql_refusal
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import FREE_TEXT_LISTS, how_to_quote
@@ -47,6 +48,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
     refusal = mistake_refusal(config, update, notes) or _first_objection(access, config, update, notes, remarks)
     for resource, _ in _changed_resources(config, update):
         notes += effect_notes(config, resource, remarks.get(resource.id, {}))
+        notes += local_account_notes(config, resource) if refusal is None else ()
         notes += probe_port_notes(config.resources.get(resource.id), resource)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
         notes.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored anyway.")

@@ -148,6 +148,9 @@ class FileShare(ResourceType):
         state = trial.path_on_disk(str(server.get("StateFolder") or STATE_DIRECTORY.default)) if server else None
         if problems := checks.conflicts_with_server(values, server) or accounts.check_change(values, trial, state):
             return problems
+        has_new_list = server.get("Domain") and "security" in map(str.casefold, trial.changed)
+        if has_new_list and (unknown := accounts.invisible_accounts(values)):
+            return [f"Security: {each}" for each in unknown]
         if trial.online:
             problems = [
                 *checks.obstacles(lines.with_server(values, server), directory),
@@ -224,7 +227,8 @@ class FileShare(ResourceType):
         """Apply all changes online, except those of the name and the paths."""
         if needing_restart(FileShare.info.name, changed):
             return False
-        if unknown := _unknown_accounts(self._values(), in_domain=self._in_domain()):
+        # The same change may have given the server its Domain, which a running share does not see yet.
+        if unknown := _unknown_accounts(self._values(), in_domain=self._in_domain() or None):
             raise ClusterError("user-not-found", f"Security: {'; '.join(unknown)}")
         if self._server is not None:
             self._check_features(self._server)
@@ -405,4 +409,4 @@ def _unknown_accounts(values: Mapping[str, PropertyValue], *, in_domain: bool | 
         [who for who in those if not (in_domain is not False and accounts.is_domain_account(who))]
         for those in (access.users, access.groups)
     )
-    return missing(users=users, groups=groups) or tuple(accounts.invisible_accounts(values) if in_domain else ())
+    return tuple(accounts.invisible_accounts(values) if in_domain else ()) or missing(users=users, groups=groups)

@@ -48,10 +48,11 @@ def domain_accounts(values: Values) -> list[str]:
 def invisible_accounts(values: Values, etc: Path = Path("/etc")) -> list[str]:
     """Report the other accounts of Security that a joined server would not know, such as those of SSSD or LDAP."""
     access, problems = smb_conf.access_of(values), []
-    for names, file in ((access.users, etc / "passwd"), (access.groups, etc / "group")):
+    for names, file, mark in ((access.users, etc / "passwd", ""), (access.groups, etc / "group", "@")):
         local = {line.partition(":")[0] for line in file.read_text(errors="replace").splitlines()}
         problems += [
-            f"{who} is not in {file}, and a joined server knows only that file and its domain: write DOMAIN\\{who}"
+            f"{who} is not in {file}, and a joined server knows only that file and its domain: write "
+            f"{mark}DOMAIN\\{who.partition('@')[0]}, in quotes for the shell"
             for who in names
             if who not in local and not is_domain_account(who) and not who.startswith("S-1-")
         ]
