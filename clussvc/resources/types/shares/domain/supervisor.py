@@ -45,17 +45,14 @@ RETRY_INTERVAL_S: Final = 5.0
 KEYTAB_INTERVAL_S: Final = 0.5
 STEADY_S: Final = 5.0
 """A winbindd that exits sooner than this is reported, and restarted only after as long a pause."""
-MARKER_SIDS: Final = (
-    "S-1-18-1",
-    *(f"S-1-18-{each}" for each in range(2, 7)),
-    "S-1-5-21-0-0-0-496",
-    "S-1-5-21-0-0-0-497",
-)
-"""SIDs in Kerberos tickets that tell how the user has logged in. Nearly every ticket has the first.
+MARKER_SIDS: Final = ("S-1-18-1", "S-1-5-21-0-0-0-497")
+"""SIDs in ordinary Kerberos tickets that tell how the user has logged in.
 
 winbindd asks the domain what they are. That fails during an outage, and always with a Samba 4.17 controller. smbd then
 silently drops the user's Unix groups. They are therefore entered into Samba's cache as having no Unix ID.
 """
+RARE_MARKER_SIDS: Final = (*(f"S-1-18-{each}" for each in range(2, 7)), "S-1-5-21-0-0-0-496")
+"""Those of delegation, key logins and device claims. A start does not wait for them."""
 _REJECTIONS: Final = ("ACCESS_DENIED", "NO_TRUST_SAM_ACCOUNT", "LOGON_FAILURE", "ACCOUNT_DISABLED", "TRUST_")
 
 
@@ -127,11 +124,11 @@ class Supervisor:
     def _run_winbindd(self) -> None:
         argv = ["winbindd", "--foreground", "--no-process-group", f"--configfile={self._tools.settings}"]
         argv.append(f"--option=log file={self._state}/log.winbindd")
-        self._cache_as_unmapped(MARKER_SIDS[:1])
+        self._cache_as_unmapped(MARKER_SIDS)
         with self._lock:
             prefix = ["unshare", "--net"] if self._isolated else []
             self._winbindd = process = subprocess.Popen(prefix + argv, stdin=subprocess.DEVNULL)
-        threading.Thread(target=self._cache_as_unmapped, args=(MARKER_SIDS[1:],), daemon=True).start()
+        threading.Thread(target=self._cache_as_unmapped, args=(RARE_MARKER_SIDS,), daemon=True).start()
         try:
             status = process.wait(STEADY_S)
         except subprocess.TimeoutExpired:
