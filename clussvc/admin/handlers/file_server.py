@@ -113,7 +113,11 @@ class FileServerHandler(Handler):
         config, group = self.config, self.config.groups[server.group]
         providers = providers_of(config, server, group.owned or self.access.node_id())
         disk = next((each for each in providers if each.type in DISK_TYPES), None)
-        addresses = [each.name for each in providers if ADDRESS_TYPE in (each.type, each.stands_for)]
+        addresses = {
+            each.name: str(each.private.get("Address", "")).partition("/")[0]
+            for each in providers
+            if ADDRESS_TYPE in (each.type, each.stands_for)
+        }
         names = []
         for each in config.resources.values():
             if each.group == group.id and each.type == NAME_TYPE:
@@ -135,7 +139,8 @@ class FileServerHandler(Handler):
             "mount_point": point,
             "keytab": posixpath.normpath(posixpath.join(point, str(state), domains.KEYTAB)),
             "alternatives": format_expression(sets) if all({*each} <= {*addresses} for each in sets) else "",
-            "addresses": addresses,
+            "addresses": [*addresses],
+            "ip_addresses": [*addresses.values()],
             "network_names": names,
             "shares_with_domain_accounts": sorted(
                 name for name, listed in self._access_lists(server).items() if "\\" in "".join(listed)

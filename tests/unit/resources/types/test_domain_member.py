@@ -4,11 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.admin.checks.domain_accounts import local_account_notes
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources import domains
 from clussvc.resources.types.shares.domain import accounts, joining, keytab, membership
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.file_server import FileServer
+from tests.unit.groups.samples import cluster, group, resource
 
 JOINED = {"Domain": "ad.example.com", "ComputerName": "FS1"}
 MEMBER = Membership(domain="ad.example.com", workgroup="AD", computer="FS1", mapping=domains.settings_of({}).mapping)
@@ -75,7 +77,34 @@ def test_a_joined_server_knows_only_local_files_and_its_domain(tmp_path):
 
     (problem,) = accounts.invisible_accounts({"Security": tuple(fields.split(","))}, tmp_path)
 
-    assert problem.startswith("contractors is not in")
+    assert problem.startswith("contractors is not in") and "write @DOMAIN\\contractors" in problem
+
+
+def test_a_range_with_local_ids_gets_a_note(tmp_path):
+    (tmp_path / "passwd").write_text("otto:x:2002:2000::/:/bin/false\nnobody:x:65534:65534::/:/bin/false\n")
+    (tmp_path / "group").write_text("office:x:2000:\n+\n")
+
+    def notes(ids):
+        return list(joining.id_conflicts(domains.settings_of({"IdRange": ids}).mapping, tmp_path))
+
+    assert "such as otto, office." in notes("1000-5000")[0]
+    assert notes("10000-999999") == []
+
+
+def test_local_names_on_a_joined_server_get_a_note():
+    def notes(fields, server=JOINED, depends_on=()):
+        config = cluster(group("FILES", 1), resource("server", "FILES", type="File Server", private=server))
+        private = {"Security": tuple(fields.split(","))}
+        share = resource("team", "FILES", type="File Share", private=private, depends_on=depends_on)
+        return list(local_account_notes(config, share))
+
+    fields = "Everyone,grant,R,anna@ad.example.com,grant,C,@staff,deny,F"
+    (note,) = notes(fields)
+
+    assert "write DOMAIN\\anna, @DOMAIN\\staff," in note
+    assert notes(fields, depends_on=("server",)) == [note]
+    assert notes(fields, depends_on=("disk",)) == notes(fields, server={}) == []
+    assert notes("Everyone,grant,R,@AD\\staff,deny,F") == []
 
 
 def password(name: str, byte: str, indent: str = "    ") -> str:

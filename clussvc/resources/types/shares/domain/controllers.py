@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 import socket
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -57,6 +58,31 @@ def require_same_time(tools: Tools, controller: Controller) -> None:
             f"this node's clock is {abs(int(offset))} s {'behind' if int(offset) > 0 else 'ahead of'} that of "
             f"{controller.name}, and Kerberos allows {SKEW_MAX_S} s: synchronise the clocks, for example with chrony",
         )
+
+
+def require_free_name(controller: Controller, host_name: str, own: Sequence[str]) -> None:
+    """Raise ClusterError(``name-taken``) if the controller's DNS has another machine's IPv4 address for the name."""
+    if others := _registered(controller, host_name) - {*own}:
+        # A wildcard record answers for every free name.
+        others -= _registered(controller, f"{secrets.token_hex(8)}.{host_name.partition('.')[2]}")
+    if others:
+        raise ClusterError(
+            "name-taken",
+            f"{host_name} is in the DNS with the address {', '.join(sorted(others))}: choose another name with --name, "
+            "delete the record if it is unused, or add --no-dns to manage it yourself",
+        )
+
+
+def _registered(controller: Controller, name: str) -> set[str]:
+    import dns.exception
+    import dns.resolver
+
+    resolver = dns.resolver.Resolver(configure=False)
+    resolver.nameservers = [controller.address]
+    try:
+        return {str(each) for each in resolver.resolve(f"{name}.", "A", lifetime=DNS_TIMEOUT_S)}
+    except (dns.exception.DNSException, OSError):
+        return set()
 
 
 def _published(domain: str) -> list[str]:

@@ -6,7 +6,7 @@ import contextlib
 import fcntl
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -17,7 +17,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import domains
 from clussvc.resources.types.shares.domain import joining, keytab, membership
 from clussvc.resources.types.shares.domain.accounts import invisible_accounts
-from clussvc.resources.types.shares.domain.controllers import find_controller
+from clussvc.resources.types.shares.domain.controllers import find_controller, require_free_name
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.domain.supervisor import check_trust, rejected
 from clussvc.resources.types.shares.domain.tools import Tools, last_line, missing_packages, temporary_tools
@@ -57,7 +57,8 @@ class Server:
         self.member()
         tools = Tools((self.state / "smb.conf").resolve().parent)
         if not tools.private.exists():
-            raise ClusterError("not-online", "the server does not run as a domain member: start or restart it")
+            remedy = "start it with 'cluster resource start', or restart it if it is online"
+            raise ClusterError("not-online", f"the server is not running as a domain member: {remedy}")
         return tools
 
 
@@ -94,7 +95,16 @@ def _exclusively(state: Path) -> Iterator[None]:
         yield
 
 
-def _join(server: Server, user: str, password: str, unit: str, reuse_account: bool, remap_ids: bool) -> Result:
+def _join(
+    server: Server,
+    user: str,
+    password: str,
+    unit: str,
+    reuse_account: bool,
+    remap_ids: bool,
+    addresses: Sequence[str] | None = None,
+) -> Result:
+    """Join the domain. ``addresses`` are those that the server will register in the DNS, if it does."""
     state, wanted = server.state, server.settings
     if problems := [*domains.problems(server.values), *missing_packages()]:
         raise ClusterError("bad-property", "; ".join(problems))
@@ -110,8 +120,11 @@ def _join(server: Server, user: str, password: str, unit: str, reuse_account: bo
             if problems := list(membership.overriding_settings(server.values, connection.member.workgroup)):
                 raise ClusterError("bad-property", "; ".join(problems))
             by, before = joining.Administrator(user=user, password=password), membership.load(state)
+            if addresses is not None and not connection.find_account(by):
+                require_free_name(connection.controller, connection.member.host_name, addresses)
             connection.member.write_krb5_conf(state, wanted.controllers)
             notes = joining.join(connection, state, by, unit=unit, reuse_account=reuse_account)
+    notes += joining.id_conflicts(wanted.mapping)
     return {
         **_described(connection.member),
         "controller": connection.controller.name,
@@ -188,9 +201,20 @@ def _change_password(server: Server) -> Result:
     return {"password_changed": after.changed_at}
 
 
+def _name_of_id(tools: Tools, number: str) -> str:
+    """Return the domain account that has a Unix ID. Raises ClusterError."""
+    for kind in ("uid", "gid"):
+        sid = tools.run("wbinfo", f"--{kind}-to-sid={number}").output
+        done = tools.run("wbinfo", f"--sid-to-name={sid}") if sid.startswith("S-1-5-") else None
+        if done is not None and not done.status:
+            return done.output.rpartition(" ")[0]
+    remedy = "check the number, and the domain with 'cluster file-server status'"
+    raise ClusterError("user-not-found", f"no domain account with the Unix ID {number} was found: {remedy}")
+
+
 def _identify(server: Server, account: str) -> Result:
     tools, member = server.running_tools(), server.member()
-    name = account.removeprefix("@")
+    name = _name_of_id(tools, account) if account.isdecimal() else account.removeprefix("@")
     name = name if "\\" in name else f"{member.workgroup}\\{name}"
     found = re.match(r"(S-1-[\d-]+) (\w+)", tools.run("wbinfo", f"--name-to-sid={name}").output)
     if found is None:

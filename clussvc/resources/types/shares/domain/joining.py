@@ -12,7 +12,7 @@ from typing import Final
 
 from clussvc.linux.files import sync_directory
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.domains import KEYTAB, DomainSettings
+from clussvc.model.resources.domains import KEYTAB, DomainSettings, IdMapping, parse_range
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.shares.domain import dns_tombstone, keytab, membership
 from clussvc.resources.types.shares.domain import tools as samba
@@ -24,6 +24,7 @@ SYSTEM_PYTHON: Final = "/usr/bin/python3"
 JOIN_TIMEOUT_S: Final = 120.0
 PASSWORD_BYTES_MAX: Final = 127
 """What Samba reads from a password file."""
+NOBODY: Final = 65534
 _WRONG_PASSWORD: Final = ("preauthentication failed", "not found in kerberos", "logon_failure", "invalid credentials")
 _BLOCKED: Final = ("revoked", "expired", "locked")
 _SECRETS: Final = ("MACHINE_DOMAIN_INFO", "MACHINE_PASSWORD", "MACHINE_PASSWORD.PREV", "MACHINE_LAST_CHANGE_TIME")
@@ -134,6 +135,19 @@ def join(connection: Connection, state: Path, by: Administrator, *, unit: str, r
     sync_directory(state / "private")
     member.save(state)
     return notes
+
+
+def id_conflicts(mapping: IdMapping, etc: Path = Path("/etc")) -> Iterator[str]:
+    """Yield a note for each range that contains the IDs of this node's local users or groups."""
+    lines = [line for file in ("passwd", "group") for line in (etc / file).read_text(errors="replace").splitlines()]
+    rows = [row for line in lines if len(row := line.split(":")) > 2 and row[2].isdecimal() and int(row[2]) != NOBODY]
+    for ids in filter(None, (mapping.ids, mapping.other_ids)):
+        if names := list(dict.fromkeys(row[0] for row in rows if int(row[2]) in parse_range(ids))):
+            yield (
+                f"The range {ids} contains the IDs of local accounts, such as {', '.join(names[:3])}. A domain account "
+                "with the same ID has their rights. Unless you intend that, join again with another range and "
+                "--remap-ids before users store files."
+            )
 
 
 def _create_account(
