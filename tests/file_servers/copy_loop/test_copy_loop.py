@@ -23,7 +23,7 @@ pytestmark = [
 ADDRESS = f"{NETWORK}.50"
 POINT = "/srv/FILES"
 MOUNTS = {
-    "smb": f"-t cifs -o ip={ADDRESS},user=games,pass=secret //{ADDRESS}/data",
+    "smb": f"-t cifs -o ip={ADDRESS},username=games,password=secret //{ADDRESS}/data",
     "nfs4": f"-t nfs -o vers=4.2,hard {ADDRESS}:/nfs4",
     "nfs3": f"-t nfs -o vers=3,hard,nolock,mountproto=tcp {ADDRESS}:/nfs3",
 }
