@@ -69,7 +69,7 @@ class Client:
             raise RefusedError(status)
         return reader
 
-    def _nfs(self, procedure, *arguments):
+    def request(self, procedure, *arguments):
         return self._checked(rpc.NFS_PORT, rpc.NFS, 3, procedure, encode(*arguments))
 
     def port_of(self, program, version):
@@ -79,31 +79,31 @@ class Client:
         return self._checked(self.port_of(rpc.MOUNT, 3), rpc.MOUNT, 3, 1, encode(path)).opaque()
 
     def lookup(self, directory, name):
-        return self._nfs(3, directory, name).opaque()
+        return self.request(3, directory, name).opaque()
 
     def size(self, handle):
-        reader = self._nfs(1, handle)
+        reader = self.request(1, handle)
         return [reader.number() for _ in range(ATTRIBUTE_WORDS)][6]
 
     def read(self, handle):
-        reader = self._nfs(6, handle, 0, 0, 4096)
+        reader = self.request(6, handle, 0, 0, 4096)
         for _ in range(ATTRIBUTE_WORDS * reader.number() + 2):
             reader.number()
         return reader.opaque()
 
     def write(self, handle, data):
-        self._nfs(7, handle, 0, 0, len(data), 2, data)
+        self.request(7, handle, 0, 0, len(data), 2, data)
 
     def create(self, directory, name):
-        reader = self._nfs(8, directory, name, 0, 1, 0o666, 0, 0, 0, 0, 0)
+        reader = self.request(8, directory, name, 0, 1, 0o666, 0, 0, 0, 0, 0)
         reader.number()
         return reader.opaque()
 
     def remove(self, directory, name):
-        self._nfs(12, directory, name)
+        self.request(12, directory, name)
 
     def names(self, directory):
-        reader, names = self._nfs(16, directory, 0, 0, 0, 0, 4096), set()
+        reader, names = self.request(16, directory, 0, 0, 0, 0, 4096), set()
         for _ in range(ATTRIBUTE_WORDS * reader.number() + 2):
             reader.number()
         while reader.number():
@@ -136,7 +136,7 @@ class Client:
         except RefusedError:
             return "none"
         try:
-            reader = self._nfs(1, self.create(directory, f"new-{next(_xids)}"))
+            reader = self.request(1, self.create(directory, f"new-{next(_xids)}"))
         except RefusedError:
             return "read"
         return ":".join([str(reader.number()) for _ in range(5)][3:])

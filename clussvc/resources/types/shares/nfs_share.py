@@ -40,7 +40,7 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.domain.member import require_visible
 from clussvc.resources.types.shares.domain.tools import Tools
-from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, version3
+from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, preload, version3
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import nfs_responds, server_name
 from clussvc.resources.types.shares.nfs.export_ids import Export, ExportIds
@@ -115,7 +115,7 @@ class NFSShare(ResourceType):
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Ganesha is installed, and that nothing listens on its ports at the wildcard address."""
         found = missing(programs=(PROGRAM,), ports=(NFS_PORT,), address="127.0.0.1")
-        problems = [f"{reason}: {REMEDY}" for reason in found]
+        problems = [f"{reason}: {REMEDY}" for reason in found] + preload.missing_libraries([preload.DURABLE_METADATA])
         with contextlib.suppress(ValueError):  # ``check`` reports invalid properties.
             if (properties := parse(values)).version3:
                 problems += version3.obstacles(properties, WILDCARD_TEST_ADDRESS)
@@ -155,6 +155,9 @@ class NFSShare(ResourceType):
         if properties.version3 and (obstacles := version3.obstacles(properties, where)):
             raise ClusterError("not-ready", "; ".join(obstacles))
         self._domain = domain_accounts.joined_server(self.resource)
+        libraries = [preload.DURABLE_METADATA, *[preload.RPCBIND_REDIRECT] * properties.version3]
+        if absent := preload.missing_libraries(libraries):
+            raise ClusterError("not-ready", "; ".join(absent))
         self._exports = self._assign(self._available_shares())
         self._names = ClientNames(self._state())
         self._look_up_names()
@@ -165,6 +168,7 @@ class NFSShare(ResourceType):
         if self._domain is not None:
             argv = self._domain.command(*argv)
         environment = WITHOUT_BUS | WITHOUT_BLKID_CACHE | self._prepare_kerberos()
+        environment |= preload.environment(libraries, settings.parent)
         if properties.version3:
             environment |= version3.start(self.resource, properties, where, self._state())
         server = self._server = self.resource.start_process(argv, environment=environment, essential=False)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import importlib.util
 import json
 import sys
 from pathlib import Path
@@ -13,11 +12,10 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.shares.nfs import rpc
+from clussvc.resources.types.shares.nfs import preload, rpc
 from clussvc.resources.types.shares.nfs.properties import ServerProperties
 
 MODULE: Final = "clussvc.resources.types.shares.nfs.rpc_services_main"
-LIBRARY: Final = "clussvc.native._rpcbind_redirect"
 CLIENTS_SHOWN_MAX: Final = 10
 RPCBIND_REMEDY: Final = (
     "NFS version 3 has its own port mapper at the group's address, so run 'systemctl mask --now rpcbind.socket "
@@ -32,14 +30,11 @@ def obstacles(properties: ServerProperties, address: str) -> list[str]:
     found += [
         f"{reason}: NFS version 3 needs it, so stop that program" for reason in missing(ports=ports, address=address)
     ]
-    if not _library():
-        remedy = "install clussvc again, or in a clone of its source run script/lab, which builds it"
-        found.append(f"the compiled library {LIBRARY} is missing on this node: {remedy}")
-    return found
+    return found + preload.missing_libraries([preload.RPCBIND_REDIRECT])
 
 
 def start(resource: Resource, properties: ServerProperties, address: str, state: Path) -> dict[str, str]:
-    """Start the port mapper, and return the environment variables that make Ganesha use it."""
+    """Start the port mapper, and return the environment variable that tells the preloaded library its port."""
     status = _status_path(resource)
     status.unlink(missing_ok=True)
     argv = [sys.executable, "-m", MODULE, address, str(status), f"--grace={properties.grace_s}"]
@@ -51,11 +46,7 @@ def start(resource: Resource, properties: ServerProperties, address: str, state:
         remedy = f": {RPCBIND_REMEDY}" if f"[Errno {errno.EADDRINUSE}]" in reason else ""
         raise ClusterError("start-failed", f"{reason} ({address}, port {rpc.PORTMAP_PORT}){remedy}")
     resource.need_process(process)
-    # LD_PRELOAD cannot name a path with a space or a colon, which the installation's might have.
-    link = status.with_name("rpcbind_redirect.so")
-    link.unlink(missing_ok=True)
-    link.symlink_to(_library())
-    return {"LD_PRELOAD": str(link), "CLUSSVC_RPCBIND_PORT": str(_status(resource)["port"])}
+    return {"CLUSSVC_RPCBIND_PORT": str(_status(resource)["port"])}
 
 
 def report_late_clients(resource: Resource) -> None:
@@ -69,11 +60,6 @@ def report_late_clients(resource: Resource) -> None:
         )
     else:
         resource.clear_warning("lock-recovery")
-
-
-def _library() -> str:
-    found = importlib.util.find_spec(LIBRARY)
-    return found.origin or "" if found else ""
 
 
 def _status_path(resource: Resource) -> Path:
