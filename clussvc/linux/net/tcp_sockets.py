@@ -1,7 +1,8 @@
-"""Lists the TCP connections of local addresses, with a filter that runs in the kernel (sock_diag(7))."""
+"""Lists and discards the TCP connections of local addresses, with a filter that runs in the kernel (sock_diag(7))."""
 
 from __future__ import annotations
 
+import contextlib
 import socket
 import struct
 from collections.abc import Collection, Iterator
@@ -17,6 +18,12 @@ _REQUEST: Final = struct.Struct("=52xI4x")
 """struct inet_diag_req, of which only the states matter."""
 _OPEN: Final = sum(1 << state for state in (1, 4, 5, 8, 9, 11))
 """ESTABLISHED, and the half-closed states FIN_WAIT1, FIN_WAIT2, CLOSE_WAIT, LAST_ACK and CLOSING."""
+_CLOSING: Final = sum(1 << state for state in (4, 5, 6, 9, 11))
+"""FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK and CLOSING."""
+_SOCK_DESTROY: Final = 21
+_SOCKET: Final = struct.Struct("=BBxxI48s")
+"""struct inet_diag_req_v2: family, protocol, states, and struct inet_diag_sockid."""
+_INODE: Final = slice(68, 72)
 _BYTECODE: Final = 1
 _JUMP, _SOURCE_IS = 1, 7
 _OPERATION: Final = struct.Struct("=BBH")
@@ -46,6 +53,19 @@ def connections(addresses: Collection[IPv4Address | IPv6Address]) -> Iterator[tu
                 local, peer = found[8:24], found[24:40]
             if local != peer:
                 yield local, found[4:8] + peer
+
+
+def discard_closed(address: IPv4Address | IPv6Address) -> None:
+    """Discard the sockets of an address that their programs have closed, such as those in TIME_WAIT.
+
+    Raises OSError, for example in a kernel without CONFIG_INET_DIAG_DESTROY.
+    """
+    request = _REQUEST.pack(_CLOSING) + netlink.attribute(_BYTECODE, _filter([address]))
+    for _, found in list(netlink.stream(netlink.SOCK_DIAG, _GET_TCP_SOCKETS, request)):
+        if not any(found[_INODE]):
+            with contextlib.suppress(FileNotFoundError):
+                identity = _SOCKET.pack(found[0], socket.IPPROTO_TCP, _CLOSING, found[4:52])
+                netlink.change(netlink.SOCK_DIAG, _SOCK_DESTROY, 0, identity)
 
 
 def _filter(addresses: list[IPv4Address | IPv6Address]) -> bytes:

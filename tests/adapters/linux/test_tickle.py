@@ -1,6 +1,7 @@
 """Listing TCP connections and tickling them, between a server and a client in network namespaces."""
 
 import contextlib
+import errno
 import os
 import select
 import shutil
@@ -166,3 +167,31 @@ def test_errors_are_reported(network):
     assert (0, "198.51.100.1: Network is unreachable") == network.tickle(SERVER[4], unrouted, tickle.ACK)
     with pytest.raises(OSError, match="assign requested address"):
         network.tickle("192.0.2.99", unrouted, tickle.ACK)
+
+
+@pytest.mark.parametrize("version", [4, 6])
+def test_only_the_closed_sockets_of_the_address_are_discarded(network, version):
+    def states():
+        rows = network.run(network.server, "ss", "-Htn", "state", "connected").splitlines()
+        return sorted(row.split()[0] for row in rows)
+
+    for address in (SERVER[version], OTHER):
+        client, server, _ = network.connect(address)
+        server.close()
+        assert b"" == client.recv(1)
+        client.close()
+    _, abandoned, _ = network.connect(SERVER[version])
+    abandoned.close()
+    _, half_closed, _ = network.connect(SERVER[version])
+    half_closed.shutdown(socket.SHUT_WR)
+    network.connect(SERVER[version])
+    eventually(lambda: states() == ["ESTAB", *["FIN-WAIT-2"] * 2, *["TIME-WAIT"] * 2], "the sockets have settled")
+
+    try:
+        network.server.call(tcp_sockets.discard_closed, ip_address(SERVER[version]))
+    except OSError as error:
+        if error.errno != errno.EOPNOTSUPP:
+            raise
+        pytest.skip("this kernel cannot destroy sockets")
+
+    assert ["ESTAB", "FIN-WAIT-2", "TIME-WAIT"] == states()

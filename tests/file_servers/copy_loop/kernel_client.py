@@ -8,6 +8,8 @@ from collections import Counter
 from cluster_cli.lab.lab import NETWORK, eventually
 
 TIMEOUT_S = 600
+PROGRESS_TIMEOUT_S = 150
+"""Less than the 180 s after which the kernel's clients give up a connection that nobody has reset."""
 EMULATOR = (
     "setpriv --pdeathsig KILL -- qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none "
     "-machine q35 -accel tcg -cpu Westmere -m 1024 -serial stdio "
@@ -68,7 +70,7 @@ class KernelClient:
             now = self.count("acknowledged")
             return all(now[name] >= before[name] + files for name in mounts)
 
-        eventually(is_done, f"every loop continues beyond {dict(before)}", timeout_s=TIMEOUT_S)
+        eventually(is_done, f"every loop continues beyond {dict(before)}", timeout_s=PROGRESS_TIMEOUT_S)
 
     def verify(self):
         """Stop the loops, read every acknowledged file back, and return the damaged ones by mount."""

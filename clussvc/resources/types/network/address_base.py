@@ -42,7 +42,7 @@ from collections import deque
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, ClassVar, Final, Protocol
 
-from clussvc.linux.net import blackhole, rtnetlink
+from clussvc.linux.net import blackhole, rtnetlink, tcp_sockets
 from clussvc.linux.net.expiring_address import LIFETIME_S, ExpiringAddress, check_peers_stay_reachable, find_interface
 from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.linux.net.rtnetlink import Address, Link
@@ -204,6 +204,8 @@ class AddressType(ResourceType):
         self.prepare(choice)
         if self._uses_segment:
             self._announcer = self.make_announcer(link)
+        if values.get(RESET_CONNECTIONS):
+            self._discard_old_sockets(address)
         self._watch()
         self._add(Address(index=link.index, address=address, prefix=choice.prefix), link)
         self.wait_until_usable()
@@ -213,6 +215,20 @@ class AddressType(ResourceType):
         if settings.provider:
             keeper = self._keeper = AddressKeeper(self.resource, settings)
             keeper.take()
+
+    def _discard_old_sockets(self, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> None:
+        """Discard what is left from this node's last time as the owner.
+
+        An NFS client reconnects from the same port. An old socket would acknowledge its segments instead of resetting
+        the connection that it had with the other owner.
+        """
+        try:
+            tcp_sockets.discard_closed(address)
+        except OSError as error:
+            self.resource.log_warning(
+                f"old sockets of {address} cannot be discarded ({error.strerror}), so some NFS clients may hang for"
+                " minutes; the kernel needs CONFIG_INET_DIAG_DESTROY and version 6.0 or later"
+            )
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Accept a change of ResetConnections, which the cluster service reads by itself."""
