@@ -5,9 +5,12 @@ Both commands can be repeated after an interruption, and then complete the remai
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
+from clussvc.admin.client import CommandRefused
 from clussvc.model.resources import domains
 from cluster_cli import secret_options
 from cluster_cli.commands import common
@@ -38,7 +41,7 @@ def join(invocation: Invocation, session: Session, server: Server) -> Screen:
     name, name_changes = ("", []) if invocation.has("nodns") else _name_changes(session, server, wanted)
     if name_changes:
         # A refusal, such as that another group has the name, must come before the account is created.
-        session.call("Configuration", "suppose", [[*each[:2], [*each[2:]], {}] for each in name_changes])
+        _check_changes(session, name_changes)
     if session.whatif:
         session.note("The domain was not contacted. Only the changes of the Network Name are shown.")
         session.change_many(name_changes)
@@ -100,6 +103,15 @@ def leave(invocation: Invocation, session: Session, server: Server) -> Screen:
     for note in result["notes"]:
         session.note(note)
     return common.done(f"'{server['name']}' has left the domain.", result)
+
+
+def _check_changes(session: Session, changes: Sequence[Change]) -> None:
+    """Raise the cluster's refusal of these changes, without their numbers, which the user has never seen."""
+    try:
+        session.call("Configuration", "suppose", [[*each[:2], [*each[2:]], {}] for each in changes])
+    except CommandRefused as refused:
+        message = re.sub(r"This is change \d+ of .*$", "Nothing was changed.", refused.report.message)
+        raise CommandRefused(replace(refused.report, message=message)) from None
 
 
 def _values_of(server: Server) -> dict[str, Any]:
