@@ -279,7 +279,7 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
                 operation="reload",
                 summary=f"{name} could not reload {', '.join(failure.last_good)} and keeps the previous values",
                 cause=failure.reason.rstrip("."),
-                next_step=f"Correct the values: {command('res', name, '/priv')}",
+                next_step=f"Correct the values, or set them again to retry: {command('res', name, '/priv')}",
             )
         if resource.maintenance and resource.instance_of is None:
             yield problem(

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 
 from clussvc.global_update.instances import replicas_of
 from clussvc.insight.findings import FAIL, WARNING, Finding
-from clussvc.insight.share_overlaps import overlap_findings
+from clussvc.insight.share_overlaps import overlap_findings, state_findings
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.properties import kind_of
@@ -31,6 +31,7 @@ def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Itera
             yield Finding(FAIL if mistake.certain else WARNING, "configuration", text, remedy if private else "")
     yield from _of_agents(config, [each for each in owners if isinstance(each, Resource) and each.type == OCF_TYPE])
     yield from overlap_findings(config, [each for each in owners if isinstance(each, Resource)])
+    yield from state_findings(config, [each for each in owners if isinstance(each, Resource)])
     yield from _reported(config, groups)
 
 

@@ -1,4 +1,4 @@
-"""Validation findings about directories that are shared by both SMB and NFS without the settings that this needs.
+"""Validation findings about shared directories that overlap: SMB with NFS, or a share with a server's secrets.
 
 Paths are compared as they are written, so an overlap through a symbolic link or a bind mount is not found.
 """
@@ -18,6 +18,8 @@ from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.resources.dependency import graph_of, providers_closure
 
 GANESHA, KERNEL = "NFS Share", "Kernel NFS Share"
+_SAMBA_STATE: Final = ".samba"
+"""The default StateFolder of File Server and File Share."""
 _EXPIRY: Final = "attr_expiration_time"
 
 
@@ -42,6 +44,24 @@ def overlap_findings(config: Config, resources: Sequence[Resource]) -> Iterator[
         where = f"{smb.resource.name} and {nfs.resource.name} share {'/'.join(longer) or '/'} by both SMB and NFS"
         remedy = f"Use separate directories, or {', and '.join(risks.values())}."
         yield Finding(WARNING, "configuration", f"{where}: {'; '.join(risks)}.", remedy)
+
+
+def state_findings(config: Config, resources: Sequence[Resource]) -> Iterator[Finding]:
+    """Yield a warning for each share or export among these resources that overlaps a Samba server's StateFolder."""
+    shares = [each for each in resources if each.type == "File Share"]
+    servers = [each for each in resources if each.type == "File Server"]
+    servers += [each for each in shares if all(one.type != "File Server" for one in _providers(config, each))]
+    shared = [_smb_share(config, each) for each in shares]
+    shared += [one for each in resources if each.type in (GANESHA, KERNEL) for one in _exports(config, each)]
+    for server, directory in product(servers, shared):
+        state = _resolve(config, server, "".join(_items(server, "StateFolder")) or _SAMBA_STATE)
+        shorter, longer = sorted((state, directory.parts), key=len)
+        if shorter and longer[: len(shorter)] == shorter:
+            text = (
+                f"{directory.resource.name} shares {'/'.join(longer)}, where {server.name} keeps passwords and keys. "
+                "A client with root's rights can read them."
+            )
+            yield Finding(WARNING, "configuration", text, "Share a directory that does not contain the StateFolder.")
 
 
 def _risks(smb: _Directory, nfs: _Directory) -> Iterator[tuple[str, str]]:

@@ -40,6 +40,22 @@ def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProbl
         yield from _dhcp_range_conflicts(config, resource)
     if resource.type == FILE_SERVER:
         yield from _share_conflicts(config, resource)
+    if resource.type == "Network Name":
+        yield from _names_without_keys(config, resource)
+
+
+def _names_without_keys(config: Config, name: Resource) -> Iterator[SettingProblem]:
+    """Yield the name of a joined File Server if it differs from that of the server's computer account."""
+    accounts = [
+        "".join(_items(each, "ComputerName")).upper()
+        for each in config.resources_of(name.group)
+        if each.type == FILE_SERVER and each.private.get("Domain") and each.private.get("ComputerName")
+    ]
+    host = "".join(_items(name, "Name")).partition(".")[0]
+    if accounts and host and name.private.get("SecureUpdates") and host.upper() not in accounts:
+        remedy = f"add HOST/{host} to that account's service principal names, or leave and join with the new name"
+        reason = f"the File Server is joined as {accounts[0]}, so Kerberos may not know {host}; {remedy}"
+        yield SettingProblem(name="Name", reason=reason, certain=False)
 
 
 def _share_conflicts(config: Config, server: Resource) -> Iterator[SettingProblem]:

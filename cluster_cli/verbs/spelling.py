@@ -33,6 +33,7 @@ _COMMANDS: Final = (
     (rf"{_RESOURCE} /online", r"resource start \1"),
     (rf"{_RESOURCE} /offline", r"resource stop \1"),
     (rf"{_RESOURCE} /restart", r"resource restart \1"),
+    (rf"{_RESOURCE} /adddep:{_VALUE}", r"resource add-dependency \1 \2"),
     (rf"{_RESOURCE} /listdep", r"resource show \1"),
     (rf"{_RESOURCE} /moveto:{_VALUE}", r"resource move \1 \2"),
     (rf"{_RESOURCE} /(add|remove)owner:{_VALUE}", r"resource \2-owner \1 \3"),

@@ -82,6 +82,7 @@ def test_built_in_types_declare_the_units_of_their_durations_and_sizes():
         ("Set 'cluster res \"A\" /priv NAME=VALUE'.", "Set 'cluster resource set \"A\" NAME=VALUE'."),
         ("Run cluster res A /priv Key=x /secret:Key", None),
         ("See cluster events '/object:A B'", "See cluster events list --object 'A B'"),
+        ('Add one with cluster res "A" /adddep:NAME', 'Add one with cluster resource add-dependency "A" NAME'),
         ("Undo: cluster /undo:7001", "Undo: cluster config undo 7001"),
         ("Run cluster node N1 /pause /drain /wait", "Run cluster node drain N1 --wait"),
         ("Run cluster /quorum /renewlog", None),

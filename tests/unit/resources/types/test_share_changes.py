@@ -8,6 +8,8 @@ from clussvc.admin.checks.change_effects import effect_notes
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.checks.type_values import _quoting_hint
 from clussvc.global_update.updates import SetResourceProperties
+from clussvc.insight.resource_findings import property_findings
+from clussvc.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import cluster, group, resource
 
 
@@ -62,3 +64,38 @@ def test_only_a_new_option_of_a_samba_module_gets_a_note():
 def test_quoting_is_suggested_only_if_a_samba_line_may_have_been_split(lines, has_hint):
     share = resource("share", "FILES", type="File Share", private={"Settings": lines})
     assert has_hint == bool(_quoting_hint(share, ("Settings",)))
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [({}, "every user can"), ({"Guest": 1}, "every guest can"), ({"Settings": ("valid users = anna",)}, "")],
+)
+def test_removing_an_access_list_warns_that_the_share_is_open(values, expected):
+    before = resource("share", "FILES", type="File Share", private={"Security": ("anna", "grant", "C")})
+    notes = "".join(effect_notes(cluster(group("FILES", 1), before), replace(before, private=values), {}))
+
+    assert bool(expected) == ("no Security" in notes) and expected in notes
+
+
+@pytest.mark.parametrize("kind", ["File Share", "NFS Share"])
+@pytest.mark.parametrize(
+    ("path", "is_exposed"), [(".", True), ("/srv", True), (".samba/private", True), (".samba2", False)]
+)
+def test_a_share_with_the_secrets_of_samba_gets_a_warning(kind, path, is_exposed):
+    disk = resource("disk", "FILES", type="Physical Disk", private={"MountPoint": "/srv/FILES"})
+    server = resource("server", "FILES", type="File Server", private={}, depends_on=("disk",))
+    before = resource("share", "FILES", type=kind, private={"Path": "data"}, depends_on=("server",))
+    after = replace(before, private={"Path": path})
+    old, new = (cluster(group("FILES", 1), disk, server, each) for each in (before, after))
+
+    assert is_exposed == ("keeps passwords" in "".join(effect_notes(old, after, {})))
+    assert is_exposed == any("keeps passwords" in each.text for each in property_findings(new))
+
+
+@pytest.mark.parametrize(("host", "is_doubtful"), [("fs1", False), ("FS7", True)])
+def test_renaming_a_joined_server_in_the_dns_gets_a_warning(host, is_doubtful):
+    server = resource("server", "FILES", type="File Server", private={"Domain": "ad.example", "ComputerName": "FS1"})
+    name = resource("name", "FILES", type="Network Name", private={"Name": host, "SecureUpdates": 1})
+    found = mistakes_of(cluster(group("FILES", 1), server, name), name, ["Name"])
+
+    assert [False] * is_doubtful == [each.certain for each in found]

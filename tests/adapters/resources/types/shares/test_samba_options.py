@@ -97,3 +97,13 @@ def test_a_file_that_one_client_has_open_cannot_be_deleted_by_another(site):
     locks = re.search(r"lock directory = (.*)", samba.settings.read_text())[1]
     site.kill(samba.server)
     assert "No such file" in site.run("env", "LC_ALL=C", "ls", locks, check=False)
+
+
+def test_a_list_of_domain_accounts_closes_a_share_whose_server_has_not_joined_yet(site):
+    """An apply sets Domain and Security together. A failed reload would keep the share open, also after the join."""
+    samba = Samba(site)
+    share = samba.share("data")
+    assert "blocks available" in samba.client("data", "ls")
+
+    assert samba.change(share, Security=("@AD\\staff", "grant", "C"))
+    assert "NT_STATUS_ACCESS_DENIED" in samba.client("data", "ls")
