@@ -118,7 +118,7 @@ def _restrict_to_owners(share: Section, server: Section, findings: Findings) -> 
         findings.report(share.place("valid users"), f"each home directory is now open only to its owner; {remedy}")
     for name, value in (("valid users", ", ".join(owners)), ("browseable", "no"), ("guest ok", "no")):
         share.settings[name] = Setting(name=name, value=value, where=share.place(name))
-    findings.note(share.where, "users open their home directory as \\\\SERVER\\USER; it is not listed, and not 'homes'")
+    findings.note(share.where, "users open their home directory as \\\\SERVER\\USER, which is not listed")
 
 
 def _plain_properties(share: Section, findings: Findings) -> Properties:

@@ -214,3 +214,8 @@ def test_directories_below_the_mount_point_stay_and_others_cannot_move_into_them
 )
 def test_other_formats_are_not_mistaken_for_these(text):
     assert format_of(Source(text=text)) is None
+
+
+def test_the_note_on_homes_names_the_path_that_users_open():
+    notes = planned("[homes]\nvalid users = %S\n").findings.notes
+    assert any(each.endswith(r"as \\SERVER\USER, which is not listed") for each in notes)

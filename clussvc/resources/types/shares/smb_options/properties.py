@@ -59,7 +59,7 @@ def share_problems(values: Values) -> Iterator[str]:
     elif names.keys() & ACCESS_LISTS - {"validusers", "invalidusers"} == {"writelist"}:
         yield "Settings: 'write list' has no effect, because every user can write; add 'read only = yes'"
     if values.get("Guest") and values.get("EncryptData"):
-        yield "Guest and EncryptData exclude each other, because a guest has no key; turn one of them off"
+        yield "Guest and EncryptData exclude each other, because encryption needs a password; turn one of them off"
     granted = [who.strip().casefold() for who in security[::3]] if isinstance(security, tuple) else []
     if values.get("Guest") and granted and "everyone" not in granted:
         yield "Guest: guests get the rights of Everyone, and Security gives none; add Everyone,grant,R"
