@@ -112,6 +112,11 @@ class JoinedServer:
     def wait_for_warning(self, text: str, *, present: bool = True) -> None:
         eventually(lambda: (text in self.warnings()) == present, f"{text!r} in status is {present}", timeout_s=WAIT_S)
 
+    def wait_for_winbindd(self) -> None:
+        """Wait until winbindd answers. The request does not touch its caches."""
+        ping = ("nsenter", "-m", "-t", str(self.pids("smbd")[0]), "wbinfo", "--ping")
+        eventually(lambda: not self.owner.run(*ping).returncode, "winbindd answers", timeout_s=WAIT_S)
+
     def pids(self, program: str) -> list[int]:
         """Return the processes on the owner that have this word and the server's run directory in their command."""
         found = self.owner.run("pgrep", "-f", f"{program} .*smb-{self.address}( |/|$)").stdout

@@ -61,6 +61,7 @@ def test_users_keep_their_access_and_ids_through_password_changes_and_a_crash(se
     assert (server.smb("mkdir anna1"), server.smb("mkdir otto1", ntlm="otto")) == ("ok", "ok")
     anna = server.data("file-server", "id", server.name, "AD\\anna")
     assert owner_of(server, "anna1") == anna["id"] == 1_000_000 + int(anna["sid"].rpartition("-")[2])
+    assert server.data("file-server", "id", server.name, str(anna["id"])) == anna
     assert keytab_works(server)
     assert not server.shell(f"grep -rlF {PASSWORD} /var/lib/clussvc /var/log /run/clussvc {server.state} || true")
 
@@ -97,6 +98,37 @@ def test_users_keep_their_access_and_ids_through_password_changes_and_a_crash(se
     eventually(lambda: dc.query(server.host) == [server.address], "the new account registers", timeout_s=WAIT_S)
     assert server.smb("mkdir otto3", ntlm="otto") == "ok"
     assert owner_of(server, "otto3") == owner_of(server, "otto1")
+
+
+def test_the_first_session_after_a_start_has_its_groups(server, dc):
+    """No login is repeated and no account is looked up, because either would fill Samba's cache of IDs."""
+    server.join()
+    server.ok("file-server", "chown", server.name, "AD\\staff", "data", "--mode", "2770")
+    server.kinit("anna")
+
+    server.move()
+    assert server.smb("mkdir moved") == "ok"
+
+    dc.stop()
+    server.move()
+    server.wait_for_warning(OUTAGE)
+    server.wait_for_winbindd()
+    assert server.smb("mkdir during") == "ok"
+
+    # The end of an outage empties the cache.
+    dc.restore()
+    server.wait_for_warning(OUTAGE, present=False)
+    assert server.smb("mkdir after") == "ok"
+
+
+def test_names_without_a_domain_are_refused_or_explained(server):
+    share = f"{server.name} Share"
+    server.ok(*server.join_words())
+
+    assert "write DOMAIN\\anna" in server.refused("resource", "set", share, "Security=anna,grant,C")
+    values = ("ShareName=team", "Path=data", "Security=Everyone,grant,C,@staff,deny,F")
+    done = server.run("resource", "create", "Team", "--group", server.name, "--type", "File Share", *values)
+    assert (done.returncode, "@DOMAIN\\staff" in done.stdout + done.stderr) == (0, True)
 
 
 @pytest.mark.parametrize("fault", ["stop", "mute"])
@@ -142,6 +174,8 @@ def test_bad_input_is_named_and_changes_nothing(server, dc):
         return server.refused(*server.join_words(*options))
 
     dc.tool("computer", "create", "TAKEN")
+    dc.dns("add", "ad.example.com", "printer", "A", "10.77.0.99")
+    assert "in the DNS with the address 10.77.0.99" in refusal("--name", "PRINTER")
     assert "can have 15" in refusal("--name", "A234567890123456")
     assert "no record _ldap._tcp.dc._msdcs.no.ad.example.com" in refusal("--domain", "no.ad.example.com")
     assert "CN=TAKEN" in refusal("--name", "TAKEN")
@@ -193,9 +227,14 @@ def test_a_configuration_on_a_new_disk_names_the_join(server, dc):
         server.refused("file-server", "chown", server.name, "anna", path)
     assert server.shell(f"stat -c %u /srv/elsewhere {server.state}").split() == ["0", "0"]
 
+    alias = f"alias-{server.host}"
+    server.ok("resource", "set", f"{server.name} Name", f"Aliases=alias-{server.name.lower()}")
+    server.ok("resource", "restart", f"{server.name} Name", "--force", "--wait")
+    eventually(lambda: dc.query(alias, "CNAME"), "the alias is registered", timeout_s=WAIT_S)
     dc.tool("computer", "delete", server.name)
     assert "does not accept the computer account" in server.refused("file-server", "status", server.name)
     server.ok("file-server", "join", server.name, *server.login())
+    eventually(lambda: dc.query(server.host) and dc.query(alias, "CNAME"), "both names are back", timeout_s=WAIT_S)
     eventually(lambda: server.smb("ls", ntlm="anna") == "ok", "the share is back", timeout_s=WAIT_S)
 
 

@@ -79,6 +79,7 @@ class FileServerHandler(Handler):
         complete = {**complete_private(self.type_info(resource.type), resource.private), **changed}
         start = {"job": name, "arguments": given, "values": complete, "mount_point": found["mount_point"]}
         start["access_lists"] = [*self._access_lists(resource).values()]
+        start["aliases"] = [alias for each in found["network_names"] for alias in each["Aliases"] or ()]
         state = self._ask(target, job_id, start=start)
         if name in _AUDITED:
             self.access.audit("domain-job", f"The File Server {resource.name!r} began {_AUDITED[name]}.", self.author)
@@ -122,7 +123,9 @@ class FileServerHandler(Handler):
         for each in config.resources.values():
             if each.group == group.id and each.type == NAME_TYPE:
                 needs = [one.name for one in providers_of(config, each, self.access.node_id())]
-                own = {key: each.private.get(key) for key in ("Name", "DnsSuffix", "Keytab", "SecureUpdates")}
+                own = {
+                    key: each.private.get(key) for key in ("Name", "Aliases", "DnsSuffix", "Keytab", "SecureUpdates")
+                }
                 if {*needs} & {*addresses}:
                     names.append({"name": each.name, "state": each.state.value, "needs": needs, **own})
         point = str(disk.private.get("MountPoint", "")) if disk else ""

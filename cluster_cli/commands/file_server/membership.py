@@ -47,6 +47,7 @@ def join(invocation: Invocation, session: Session, server: Server) -> Screen:
         session.change_many(name_changes)
         return common.done("")
     options: dict[str, Any] = {"reuse_account": invocation.has("reuseaccount"), "remap_ids": invocation.has("remapids")}
+    options["addresses"] = server["ip_addresses"] if name else None
     login: dict[str, Any] = {"user": user, "password": _password(invocation, user)}
     session.progress(f"Joining {wanted.computer} to {wanted.domain} on {server['owner']}.")
     result = run_job(session, server, "join", values=values, unit=invocation.argument("ou") or "", **login, **options)
@@ -55,7 +56,7 @@ def join(invocation: Invocation, session: Session, server: Server) -> Screen:
     running = _online(session, server)
     if server["name"] in running and (not result["unchanged"] or values != _values_of(server)):
         _change_and_wait(session, "restart", server["name"])
-    if name in running and name_changes:
+    if name in running and (name_changes or not result["unchanged"]):
         _change_and_wait(session, "restart", name)
     elif name and name not in running and server["name"] in running:
         _change_and_wait(session, "online", name)

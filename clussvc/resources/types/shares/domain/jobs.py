@@ -34,6 +34,8 @@ class Server:
     values: Mapping[str, PropertyValue]
     mount_point: str
     """Empty if the server depends on no disk."""
+    aliases: Sequence[str] = ()
+    """The aliases of its Network Names."""
 
     @property
     def state(self) -> Path:
@@ -65,7 +67,7 @@ class Server:
 def run_job(request: Mapping[str, Any]) -> Result:
     """Run the ``job`` of a request with its ``arguments``. Raises ClusterError or OSError."""
     values = {name: tuple(each) if isinstance(each, list) else each for name, each in request["values"].items()}
-    server = Server(values=values, mount_point=request["mount_point"])
+    server = Server(values=values, mount_point=request["mount_point"], aliases=request["aliases"])
     if request["job"] == "check":
         lists = ({"Security": tuple(each)} for each in request["access_lists"])
         return {
@@ -123,7 +125,7 @@ def _join(
             if addresses is not None and not connection.find_account(by):
                 require_free_name(connection.controller, connection.member.host_name, addresses)
             connection.member.write_krb5_conf(state, wanted.controllers)
-            notes = joining.join(connection, state, by, unit=unit, reuse_account=reuse_account)
+            notes = joining.join(connection, state, by, unit=unit, reuse_account=reuse_account, aliases=server.aliases)
     notes += joining.id_conflicts(wanted.mapping)
     return {
         **_described(connection.member),

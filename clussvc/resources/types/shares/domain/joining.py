@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shutil
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -115,7 +116,9 @@ def planned(state: Path, wanted: DomainSettings, *, remap_ids: bool) -> Membersh
     return Membership(domain=wanted.domain, workgroup=guess, computer=wanted.computer, mapping=wanted.mapping)
 
 
-def join(connection: Connection, state: Path, by: Administrator, *, unit: str, reuse_account: bool) -> list[str]:
+def join(
+    connection: Connection, state: Path, by: Administrator, *, unit: str, reuse_account: bool, aliases: Sequence[str]
+) -> list[str]:
     """Create the account unless the server already has a working one, and write the record. Return notes."""
     member, notes = connection.member, []
     existing = connection.find_account(by)
@@ -125,7 +128,7 @@ def join(connection: Connection, state: Path, by: Administrator, *, unit: str, r
         _create_account(connection, by, existing=existing, unit=unit, reuse_account=reuse_account)
         (state / keytab.VERSION_OFFSET).unlink(missing_ok=True)
         (state / SIDS).unlink(missing_ok=True)
-        _free_dns_name(connection, by)
+        _free_dns_names(connection, by, aliases)
     names = connection.net("search", f"(sAMAccountName={member.computer}$)", "servicePrincipalName", by=by).output
     if (nfs := f"nfs/{member.host_name}") not in names.lower() and connection.net("setspn", "add", nfs, by=by).status:
         notes.append(f"{by.user} may not register {nfs}. Only NFS with Kerberos needs it; add it with setspn.")
@@ -180,10 +183,12 @@ def _create_account(
     )
 
 
-def _free_dns_name(connection: Connection, by: Administrator) -> None:
-    """Try to delete the tombstone that an earlier account has left. If it stays, the Network Name reports it."""
+def _free_dns_names(connection: Connection, by: Administrator, aliases: Sequence[str]) -> None:
+    """Try to delete the tombstones that an earlier account has left. If one stays, the Network Name reports it."""
     tools, member = connection.tools, connection.member
-    words = (str(tools.settings), connection.controller.name, by.user, member.computer, member.domain)
+    relative = (each.lower().removesuffix(".").removesuffix(f".{member.domain}") for each in aliases)
+    names = [member.computer, *(each for each in relative if re.fullmatch(r"[a-z0-9_.-]+", each))]
+    words = (str(tools.settings), connection.controller.name, by.user, member.domain, *names)
     tools.run(SYSTEM_PYTHON, "-I", dns_tombstone.__file__, *words, password=by.password)
 
 
