@@ -156,6 +156,9 @@ class ReadinessChecker:
         if checked == self._checked and time.monotonic() < self._checked_s + self._round_s:
             return
         answers = self._ready(questions)
+        if self._has_moved(config, [each for each, problems in zip(concerned, answers, strict=True) if problems]):
+            self._changed.set()
+            return
         unused = idle_if_owned(config, self._node, dict(zip((each.id for each in concerned), answers, strict=True)))
         unready = kept | {
             each.id: _shortened(naming_node("; ".join(problems), own.name))
@@ -170,6 +173,16 @@ class ReadinessChecker:
         else:
             # Retry later; an election may be in progress.
             self._changed.set()
+
+    def _has_moved(self, before: Config, resources: Sequence[Resource]) -> bool:
+        """Return whether the group of one of the resources has been assigned since ``before``.
+
+        It may have started on this node during the check, which then found the resource's own port in use.
+        """
+        groups = self._config().groups
+        return any(
+            each.group in groups and groups[each.group].epoch != before.groups[each.group].epoch for each in resources
+        )
 
     def _unresolved(self, config: Config) -> list[Resource]:
         """Return the resources that have come to this node although it was not ready, and are not online here.

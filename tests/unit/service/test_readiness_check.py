@@ -106,6 +106,20 @@ def test_a_node_does_not_become_ready_merely_by_receiving_the_group(world, state
     assert world.node(N1).unready == ({APP: "no program"} if unready else {})
 
 
+def test_a_group_that_arrives_during_the_check_is_not_reported_for_its_own_port(world):
+    def ready(questions):
+        group = world.config.groups[SQL]
+        arrived = replace(group, owner=N1, epoch=group.epoch + 1)
+        world.config = replace(world.config, groups={**world.config.groups, SQL: arrived})
+        return [("port 80 is taken",) for _ in questions]
+
+    checker = ReadinessChecker(
+        N1, ready=ready, config=lambda: world.config, execute=lambda update: world.send(update).refusal
+    )
+    checker._round(world.config)
+    assert {} == world.node(N1).unready
+
+
 def test_a_reconnected_link_is_checked_without_the_usual_delay(world):
     def set_link(trouble):
         node = replace(world.node(N1), interfaces=(Interface(position=0, address="10.0.0.1", trouble=trouble),))
