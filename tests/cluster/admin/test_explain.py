@@ -88,6 +88,8 @@ def test_a_power_loss_of_all_nodes_is_in_the_history_with_its_duration(cluster):
 
 def test_a_loss_of_quorum_is_explained_during_and_after_it(cluster):
     first, *others = cluster.lab.nodes
+    # Both go silent at once. Between two crashes, NODE1 could lose its lease while NODE3 still answers.
+    cluster.lab.switch_ip(*(f"link set {node.port} down" for node in others))
     for node in others:
         node.crash()
     explain = partial(cluster.command, "explain", "WEB")
