@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from clussvc.admin.list_values import items_of
-from clussvc.resources.types.shares.nfs import client_names, rpc, version3
+from clussvc.resources.types.shares.nfs import client_names, preload, rpc, version3
 from clussvc.resources.types.shares.nfs.access import Level, from_exports
 from clussvc.resources.types.shares.nfs.client_names import Answer, ClientNames
 from clussvc.resources.types.shares.nfs.kerberos import service_realms
@@ -134,7 +134,7 @@ def test_version_3_is_refused_where_it_cannot_be_served(monkeypatch, tmp_path, o
     taken.add(rpc.PORTMAP_PORT)
     assert typed("3", "4").startswith("Versions: port 111 is in use") and "" == typed("4")
     taken.clear()
-    monkeypatch.setattr(version3, "LIBRARY", "clussvc.native._absent")
+    monkeypatch.setattr(preload, "RPCBIND_REDIRECT", "clussvc.native._absent")
     assert "_absent is missing" in typed("3")
 
 
