@@ -105,16 +105,24 @@ class PathKeeper:
         path = self._gate.path(name)
         path.registrants()  # A claim on a dead path would only obstruct multipathd.
         with self._gate.claimed(name):
-            while True:
-                if self._stopped.is_set() or not self._gate.is_ours(name):
-                    return False
-                try:
-                    admitted = registration.admit(path, self._key)
-                    break
-                except OSError:
-                    # The path may be registered without having been confirmed, so it stays claimed.
-                    self._stopped.wait(RETRY_S)
+            admitted = self._register_claimed(name)
         if admitted:
             self._gate.let_in(name)
             self._log(f"the path {name} has been registered with the disk")
         return admitted
+
+    def _register_claimed(self, name: str) -> bool:
+        """Return whether the path is registered. Returns only when that is certain, or when the path is gone."""
+        path, is_uncertain = self._gate.path(name), False
+        while self._gate.is_ours(name):
+            try:
+                if not self._stopped.is_set():
+                    return registration.admit(path, self._key)
+                if is_uncertain:
+                    registration.unregister(path, self._key)
+                break
+            except OSError:
+                # The path may be registered without having been confirmed, so it stays claimed, even after a stop.
+                is_uncertain = True
+                time.sleep(RETRY_S)
+        return False

@@ -58,7 +58,7 @@ def _register(path: DiskPath, key: int) -> bool:
     return path.send(scsi.REGISTER_AND_IGNORE, 0, key)
 
 
-def _unregister(path: DiskPath, key: int) -> bool:
+def unregister(path: DiskPath, key: int) -> bool:
     """Remove this key. The path keeps the key of another program."""
     return path.send(scsi.REGISTER, key, 0)
 
@@ -85,7 +85,7 @@ def admit(path: DiskPath, key: int) -> bool:
     """
     if path.registrants().holder == key and _register(path, key) and path.registrants().holder == key:
         return True
-    _unregister(path, key)
+    unregister(path, key)
     return False
 
 
@@ -104,4 +104,4 @@ def release(paths: Sequence[DiskPath], key: int, limit_s: float) -> None:
     if answers[0].result().holder == key:
         # Preempting its own key makes a path the holder, and unregisters all others, including those that are down.
         call_all(working, lambda path: path.send(scsi.PREEMPT, key, key), grace_s=limit_s, limit_s=limit_s)
-    call_all(working, lambda path: _unregister(path, key), grace_s=limit_s, limit_s=limit_s)
+    call_all(working, lambda path: unregister(path, key), grace_s=limit_s, limit_s=limit_s)

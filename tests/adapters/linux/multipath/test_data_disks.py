@@ -119,6 +119,26 @@ def test_a_late_path_joins_the_map_once_it_is_registered() -> None:
     assert (2, [ONE, ONE], set()) == (len(gate.in_map), disk.keys, made.due())
 
 
+def test_a_stop_does_not_leave_an_unconfirmed_registration_of_a_preempted_node() -> None:
+    disk, steps = Target(), itertools.count()
+    made, gate = owner_with_a_late_path(disk)
+    late = disk.paths(1)[1]
+
+    def interfere(request: str) -> None:
+        step = next(steps)
+        if step == 2:  # Two queries have found this node to be the holder, and the registration follows.
+            take_over(disk.paths(2), "disk", TWO, NEVER_S)
+        elif step in (3, 4):
+            assert late.may_write and late.name in gate.claims
+            made.stop()
+            raise OSError(errno.EIO, "the path is down")
+
+    late.before = interfere
+
+    assert not made.tend(late.name)
+    assert next(steps) > 4 and not late.may_write
+
+
 def test_a_failed_path_stays_in_the_map_unless_the_target_has_forgotten_it() -> None:
     disk = Target()
     _, path = disk.paths(1)
