@@ -46,6 +46,7 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
         found = [*setting_problems(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
         found += _of_disk(config, owner)
+        found += _of_volume(config, owner)
         found += level_mistakes(config, owner)
         found += reset_mistakes(config, owner)
         found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
@@ -92,6 +93,22 @@ def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:
             yield SettingProblem(
                 name="MountPoint", reason=reason, certain=disk.persistent_state and other.persistent_state
             )
+
+
+def _of_volume(config: Config, disk: Resource) -> Iterator[SettingProblem]:
+    """Find a volume of the same volume group in another group. Its start would take the disks away from this one."""
+    name = _volume_group(disk)
+    for other in config.resources.values() if name else ():
+        if other.group != disk.group and _volume_group(other) == name:
+            group = config.groups[other.group].name
+            reason = f"disk {other.name!r} of group {group} is in the volume group {name} too, which only one node can "
+            reason += "own; put both disks into one group, or use another volume group"
+            yield SettingProblem(name="Disk", reason=reason, certain=disk.persistent_state and other.persistent_state)
+
+
+def _volume_group(resource: Resource) -> str:
+    disk = str(resource.private.get("Disk", "")) if resource.type == "Physical Disk" else ""
+    return disk.partition("/")[0] if disk.count("/") == 1 and resource.instance_of is None else ""
 
 
 def _mount_point(resource: Resource) -> str:
