@@ -29,6 +29,8 @@ def test_a_node_that_lost_its_journal_waits_for_a_renewed_log(cluster: Cluster) 
     """
     first, second, third = cluster.lab.nodes
     third.crash()
+    # The restarts below can take less time than the failure detector needs.
+    cluster.wait_nodes({"NODE1": "Up", "NODE2": "Up", "NODE3": "Down"}, on=first)
     cluster.command("group", "MEANWHILE", "/create", on=first)
     (third.data / "log" / "raft.journal").unlink()
     third.boot()
