@@ -18,6 +18,7 @@ from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FRAME_BYTES_MAX, Frame
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.native import Heartbeats
+from tests.ports import free_port
 from tests.unit.native.reference import CONTENT, DATAGRAM_BYTES_MAX, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 
 KEY = b"k" * 16
@@ -103,9 +104,7 @@ class Listener:
     """A real socket served by the native thread."""
 
     def __init__(self) -> None:
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port = int(probe.getsockname()[1])
+        self.port = free_port()
         self.seq = 0
         self.native = fresh()
         self.network = HeartbeatNetwork(

@@ -19,6 +19,7 @@ from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.native import Heartbeats
+from tests.ports import free_port
 from tests.waiting import wait_until
 
 KEY = b"k" * 16
@@ -60,18 +61,12 @@ def now_ms() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
 
 
-def free_port(address: str = "127.0.0.1") -> int:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.bind((address, 0))
-        return int(probe.getsockname()[1])
-
-
 class HeartbeatNode:
     """One node with its thread and sockets."""
 
     def __init__(self, node: int, *addresses: str) -> None:
         self.native = Heartbeats(node, 1, KEY)
-        self.listen = tuple((address, free_port(address)) for address in addresses or ("127.0.0.1",))
+        self.listen = tuple((address, free_port()) for address in addresses or ("127.0.0.1",))
         self.news = 0
         self.network = HeartbeatNetwork(native=self.native, cluster_id="c", listen=self.listen, on_news=self._news)
         self.heard: list[ReceivedHeartbeat] = []

@@ -31,15 +31,10 @@ from clussvc.comms.tls_connection import TlsConnection
 from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from tests.adapters.comms.tls_contexts import client_context, server_context
+from tests.ports import free_port
 from tests.waiting import wait_until
 
 TIMEOUT_S = 15.0
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 class Member:

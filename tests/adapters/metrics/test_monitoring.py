@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import socket
 import subprocess
 import time
 import urllib.parse
@@ -18,6 +17,7 @@ import yaml
 from clussvc.metrics.server import MetricsServer
 from tests.adapters.metrics.test_server import add, ask
 from tests.cli.fake_access import FakeAccess
+from tests.ports import free_port
 
 SHIPPED = Path(__file__).resolve().parents[3] / "packaging" / "monitoring"
 ALERTS, DASHBOARD = SHIPPED / "alerts.yml", SHIPPED / "dashboard.json"
@@ -75,9 +75,7 @@ def test_a_real_prometheus(tmp_path):
     access.settle()
     server = MetricsServer(access, "127.0.0.1", 0)
     server.start()
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    port = free_port()
     example = yaml.safe_load((SHIPPED / "prometheus.yml").read_text())
     example["global"] = {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"}
     example["scrape_configs"][0] |= {

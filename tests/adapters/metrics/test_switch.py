@@ -12,6 +12,7 @@ from clussvc.metrics.switch import MetricsSwitch
 from tests.adapters.metrics.test_monitoring import until
 from tests.adapters.metrics.test_server import ask
 from tests.cli.fake_access import FakeAccess
+from tests.ports import free_port
 
 
 @pytest.fixture
@@ -28,9 +29,7 @@ def switch(access):
 
 @pytest.fixture
 def port():
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        return free.getsockname()[1]
+    return free_port()
 
 
 def with_port(access, value):

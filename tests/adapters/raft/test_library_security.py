@@ -22,6 +22,7 @@ from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, ANONYMOUS_KINDS, Frame
 from clussvc.consensus.raft import wire
 from clussvc.model.errors import ClusterError
 from tests.adapters.raft.pair import commands, ours
+from tests.ports import free_port
 
 TURNS_MAX = 5_000
 executed: list[str] = []
@@ -45,9 +46,7 @@ class Evil:
 @contextmanager
 def listening() -> Iterator[tuple[Any, socket.socket]]:
     """Start a stock node with its defaults except for the address, and open an unauthenticated connection to it."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
+    port = free_port()
     node = SyncObj(
         f"127.0.0.1:{port}",
         ["127.0.0.1:1"],

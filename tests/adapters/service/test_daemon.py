@@ -10,7 +10,6 @@ import json
 import os
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import time
@@ -25,16 +24,11 @@ from clussvc.admin.client import connect
 from clussvc.comms.authority import Authority, KeyPair, expiry_of, today
 from cluster_cli.lab.cluster import run_cli
 from tests import preloaded
+from tests.ports import free_port
 
 SLEEP = f"sleep 1000.{os.getpid()}"
 """Unique, because the service refuses to start a command that another test is running outside the cluster."""
 LIMIT_S = 60.0
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 class Machine:

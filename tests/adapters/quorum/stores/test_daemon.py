@@ -20,11 +20,12 @@ from clussvc.service.witness_daemon import storage
 from clussvc.service.witness_daemon.clients import Clients
 from clussvc.service.witness_daemon.server import WitnessServer
 from tests.adapters.quorum.stores.test_object_storage import DROP_1, DROP_2, TOKEN, _patient, refusal  # noqa: F401
+from tests.ports import free_port
 
 
 class Daemon:
     def __init__(self, data):
-        self.data, self.clients, self.port = data, Clients(data), 0
+        self.data, self.clients, self.port = data, Clients(data), free_port()
         self.clients.initialise()
         self.credential = self.clients.add("first")
         self._opened = []
@@ -33,7 +34,6 @@ class Daemon:
 
     def start(self):
         self.http = WitnessServer(self.data, socket.create_server(("127.0.0.1", self.port))).http
-        self.port = self.http.port
         self.http.start()
 
     def prepare(self, credential):

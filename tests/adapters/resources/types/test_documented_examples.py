@@ -13,6 +13,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.sdk.validation import call_check, call_ready
 from clussvc.resources.types.catalogue import TypeCatalogue
 from tests.adapters.resources.conftest import Driver, spec
+from tests.ports import free_port
 
 PAGE = Path(__file__).parents[4] / "docs/reference/writing-resources.md"
 
@@ -28,9 +29,7 @@ def test_script(driver: Driver, tmp_path: Path) -> None:
     """The script requires its property, then serves, then stops."""
     script = tmp_path / "store.py"
     script.write_text(block("store.py"))
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    port = free_port()
     store = spec("store", "Generic Script", ScriptFilepath=str(script), Port=port)
     assert "set the property DataFolder first" in driver.online(store).detail
 

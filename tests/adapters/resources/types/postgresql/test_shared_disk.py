@@ -32,6 +32,7 @@ from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from tests.adapters.resources.conftest import COMMAND, Driver, spec, wait_until
+from tests.ports import free_port
 
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
 
@@ -104,13 +105,6 @@ def driver(tmp_path: Path) -> Iterator[Driver]:
     made = Driver(tmp_path / "run", command=(*OWN_MEMORY, *COMMAND)).start()
     yield made
     made.finish()
-
-
-def free_port() -> int:
-    """Return an unused port."""
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        return free.getsockname()[1]
 
 
 @pytest.fixture(scope="module")

@@ -25,6 +25,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.states import ResourceState
 from tests.adapters.resources.conftest import Driver, alive, marked, read_pid, spec, wait_until
+from tests.ports import free_port
 
 SCRIPTS = Path(__file__).parents[5] / "resource_scripts"
 
@@ -304,9 +305,7 @@ def test_closed_resource_is_terminated_and_forgotten(driver: Driver, tmp_path: P
 def test_web_server_serves_and_its_death_is_noticed(driver: Driver, tmp_path: Path) -> None:
     """The script serves files and /whoami, and a kill of the server is detected without polling."""
     (tmp_path / "hello.txt").write_text("hello")
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    port = free_port()
     web = spec(
         "web",
         "Generic Script",
