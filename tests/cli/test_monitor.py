@@ -26,6 +26,12 @@ from tests.adapters.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
 
 DOWN, UP, RIGHT = b"\x1bOB", b"\x1bOA", b"\x1bOC"
+PROGRAM = ("-m", "cluster_cli.main")
+RARELY_POLLING = (
+    "-c",
+    "from cluster_cli import main; from cluster_cli.monitor import feed; feed.WAIT_MS = 30_000; main.main()",
+)
+"""The program with a poll that outlasts ``until``, so that only an event can update its view in time."""
 
 
 class ScrollingScreen(pyte.Screen):
@@ -52,7 +58,7 @@ class ScrollingStream(pyte.ByteStream):
 class EmulatedTerminal:
     """The running program and its emulated screen."""
 
-    def __init__(self, socket, columns=80, rows=24, **environment):
+    def __init__(self, socket, columns=80, rows=24, program=PROGRAM, **environment):
         self.screen = ScrollingScreen(columns, rows)
         self.stream = ScrollingStream(self.screen)
         self.sent = 0
@@ -61,7 +67,7 @@ class EmulatedTerminal:
         self.resize(columns, rows)
         names = {key: value for key, value in os.environ.items() if key not in ("NO_COLOR", "LINES", "COLUMNS")}
         self.process = subprocess.Popen(
-            [sys.executable, "-m", "cluster_cli.main", "--socket", str(socket), "monitor"],
+            [sys.executable, *program, "--socket", str(socket), "monitor"],
             stdin=terminal,
             stdout=terminal,
             stderr=terminal,
@@ -127,22 +133,21 @@ def socket(access, tmp_path):
 
 
 @pytest.fixture
-def watched(socket):
-    made = EmulatedTerminal(socket)
+def watched(socket, request):
+    made = EmulatedTerminal(socket, program=getattr(request, "param", PROGRAM))
     yield made
     made.end()
 
 
+@pytest.mark.parametrize("watched", [RARELY_POLLING], ids=["rarely polling"], indirect=True)
 def test_the_view_is_live_and_redraws_only_changes(watched, access):
     watched.until("WEB    ONLINE")
     assert "Tolerates one node failure: yes" in watched.text and "Seen by NODE1 now, with quorum" in watched.text
     watched.read(0.5)
     before = watched.sent
 
-    begun_s = time.monotonic()
     access.kill("NODE1")
     watched.until("WEB    -           ONLINE")
-    assert time.monotonic() - begun_s < 2
     assert watched.sent - before < 1_000, "a whole picture is larger"
 
 

@@ -31,7 +31,7 @@ def replay(systemctl: Systemctl, name: str) -> None:
                        for key, value in expected.items())  # fmt: skip
 
         # systemd notices the exit of a process with a short delay.
-        eventually(as_expected, f"after {args!r}: {then}", timeout_s=5)
+        eventually(as_expected, f"after {args!r}: {then}")
 
 
 @pytest.mark.parametrize("name", TRANSCRIPTS)
@@ -59,9 +59,18 @@ def real(machine: Machine) -> Machine:
 
 @pytest.mark.parametrize("name", TRANSCRIPTS)
 def test_real_systemd_matches_the_transcript(name: str, real: Machine) -> None:
+    endless = [line.words for line in TRANSCRIPTS[name] if line.status is None]
 
     def systemctl(*args: str) -> tuple[int | None, str]:
-        completed = real.run("timeout", "1", "systemctl", *args)
+        if " ".join(args) in endless:
+            # Queue the job first, because the timeout may end the command before it has done so.
+            real.run("systemctl", "--no-block", *args, check=True)
+            completed = real.run("timeout", "1", "systemctl", *args)
+        else:
+            completed = real.run("systemctl", *args)
+        if args in (("start", "stubborn"), ("start", "leaves")):
+            # The start returns before the shell has set its trap or forked.
+            eventually(lambda: len(real.processes(args[1])) > 1, "the shell has a child")
         return None if completed.returncode == 124 else completed.returncode, completed.stdout + completed.stderr
 
     replay(systemctl, name)

@@ -311,12 +311,12 @@ def test_certificates_carry_identities(authority: Authority) -> None:
 
 
 def test_threads_end_with_the_transport(tmp_path: Path, authority: Authority) -> None:
-    before = threading.active_count()
+    before = set(threading.enumerate())
     member = Member(tmp_path / "m", authority, 1)
     member.transport.start()
     member.transport.stop()
 
-    assert threading.active_count() == before
+    assert set(threading.enumerate()) <= before
 
 
 def test_a_network_without_the_peers_heartbeats_is_avoided(pair: tuple[Member, Member]) -> None:

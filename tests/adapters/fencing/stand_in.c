@@ -3,6 +3,8 @@
  * WATCHDOG_FILE and logs each event as a line in WATCHDOG_LOG. If it is armed and not fed in time, its thread "resets
  * the machine" by logging that and ending the process. With WATCHDOG_NOWAYOUT set it cannot be stopped, like a driver
  * loaded with nowayout.
+ *
+ * Time is counted in ticks of that thread, so a stall of the whole process does not cause a reset.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -15,19 +17,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
+
+#define TICKS_PER_S 100
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int armed, timeout_s = 60, magic, stopped;
-static double fed_s;
-
-static double now_s(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
+static int unfed_ticks;
 
 static void note(const char *what)
 {
@@ -51,9 +47,9 @@ static void *watch(void *unused)
 {
     (void)unused;
     for (;;) {
-        usleep(10000);
+        usleep(1000000 / TICKS_PER_S);
         pthread_mutex_lock(&lock);
-        int over = armed && !stopped && now_s() - fed_s > timeout_s;
+        int over = armed && !stopped && ++unfed_ticks > timeout_s * TICKS_PER_S;
         pthread_mutex_unlock(&lock);
         if (over) {
             note("reset");
@@ -68,7 +64,7 @@ static void arm(void)
     static pthread_t thread;
     if (!armed) {
         armed = 1;
-        fed_s = now_s();
+        unfed_ticks = 0;
         pthread_create(&thread, NULL, watch, NULL);
     }
 }
@@ -95,7 +91,7 @@ int ioctl(int file, unsigned long request, ...)
             break;
         }
         timeout_s = *(int *)argument;
-        fed_s = now_s();
+        unfed_ticks = 0;
         note(timeout_s == 1 ? "time-out 1" : timeout_s == 60 ? "time-out 60" : "time-out");
         break;
     case WDIOC_GETTIMEOUT:
@@ -106,12 +102,12 @@ int ioctl(int file, unsigned long request, ...)
             errno = EBUSY;
             answer = -1;
         } else {
-            fed_s = now_s();
+            unfed_ticks = 0;
             stopped = *(int *)argument & WDIOS_DISABLECARD;
         }
         break;
     case WDIOC_KEEPALIVE:
-        fed_s = now_s();
+        unfed_ticks = 0;
         note("fed");
         break;
     case WDIOC_GETSUPPORT: {

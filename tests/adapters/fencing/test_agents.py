@@ -108,15 +108,15 @@ def test_a_failing_agents_error_is_reported(make: Maker) -> None:
 def test_a_false_power_off_is_rechecked_until_the_timeout(make: Maker) -> None:
     """The agent reports success, but its status shows the machine as on."""
     agent = make("exit 0")
-    error = failure_of(lambda: switch_off(agent, {}, timeout_ms=500, verify=True))
+    error = failure_of(lambda: switch_off(agent, {}, timeout_ms=3_000, verify=True))
     assert error.code == "fence-failed"
     assert "does not show the node as off" in error.message
-    switch_off(agent, {}, timeout_ms=500, verify=False)
+    switch_off(agent, {}, timeout_ms=30_000, verify=False)
 
 
 def test_a_hanging_agent_is_killed_with_its_children(make: Maker, tmp_path: Path) -> None:
     agent = make(f"sleep 600 & echo $! > {tmp_path}/child; echo $$ > {tmp_path}/self; wait")
-    error = failure_of(lambda: run_agent(agent, {"action": "off"}, timeout_ms=700))
+    error = failure_of(lambda: run_agent(agent, {"action": "off"}, timeout_ms=3_000))
     assert error.code == "agent-timeout"
     for name in ("self", "child"):
         pid = int((tmp_path / name).read_text())

@@ -37,10 +37,10 @@ def with_port(access, value):
 
 
 def test_the_property_starts_and_stops_the_server(switch, access, port):
-    before = threading.active_count()
+    before = set(threading.enumerate())
     switch.on_config(access.config())
     switch.on_config(with_port(access, 0))
-    until(lambda: threading.active_count() == before)
+    until(lambda: set(threading.enumerate()) <= before)
     assert switch.port is None, "no thread and no socket"
 
     switch.on_config(with_port(access, port))

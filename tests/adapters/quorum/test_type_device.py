@@ -338,7 +338,7 @@ def test_a_fault_in_the_type_fails_the_request(
     started: Callable[[str, int], TypeProcess], does: str, code: str, words: str, ended: bool
 ) -> None:
     """The request returns in time, and the quorum can be won again, by a new process if necessary."""
-    process = started(f"odd-quorum://{does}", 1_000)
+    process = started(f"odd-quorum://{does}", 4_000 if does == "hang" else 30_000)
     device = TypeDevice(process, owns_process=False)
     device.write(7, sector("seven"))
     pid = process.pid

@@ -94,7 +94,7 @@ def test_fabric_fencing_waits_until_the_node_has_stopped_its_resources(tmp_path:
     fences(lambda node: (int((time.monotonic() - heard_s) * 1000), 1_500)).switch_off(cuts, "NODE2")
     assert time.monotonic() - heard_s >= 1.5
     with pytest.raises(ClusterError, match="which is still reachable"):
-        fences(lambda node: (20, 300)).switch_off(device(tmp_path, "off", "status", automatic=1, timeout_ms=800), "N2")
+        fences(lambda node: (20, 300)).switch_off(cuts, "N2")
     fences(lambda node: (20, 60_000)).switch_off(device(tmp_path, "off", "status", automatic=0), "NODE2")
 
 

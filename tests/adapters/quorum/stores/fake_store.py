@@ -12,6 +12,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from clussvc.http_server import HttpServer, Limits, Response
+from tests.waiting import wait_until
+
+CLIENT_THREADS = {"witness-check", "witness-http"}
 
 
 def write_certificate(directory, address):
@@ -44,6 +47,7 @@ class FakeStore:
         self.objects, self.requests = {}, []
         self.intercept = lambda request: None
         self.closing = threading.Event()
+        self._earlier_threads = set(threading.enumerate())
         self._lock = threading.Lock()
         limits = Limits(connections=64, receive_s=30, keep_alive=True)
         self._server = HttpServer(socket.create_server(("127.0.0.1", 0)), self._handle, limits, tls=lambda: context)
@@ -85,6 +89,14 @@ class FakeStore:
             with suppress(OSError):
                 socket.socket.shutdown(request.connection, socket.SHUT_RDWR)
 
+    def _clients_are_idle(self):
+        return not any(each.name in CLIENT_THREADS for each in set(threading.enumerate()) - self._earlier_threads)
+
     def close(self):
         self.closing.set()
+        # Stopping resets a connection that is still to be accepted. If that happens just before the client's handshake,
+        # older versions of the module ssl leak the socket, and the ResourceWarning fails a later test.
+        wait_until(
+            lambda: not CLIENT_THREADS & {each.name for each in threading.enumerate()}, "all requests have ended"
+        )
         self._server.stop()

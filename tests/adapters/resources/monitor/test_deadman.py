@@ -191,7 +191,7 @@ time.sleep(1000)
 
 def test_stopped_monitor_is_noticed_and_killed(tmp_path: Path) -> None:
     """A monitor stopped by a signal does not answer pings. It is killed, and the next one cleans up."""
-    driver = Driver(tmp_path / "run", hang_ms=400).start()
+    driver = Driver(tmp_path / "run", hang_ms=3_000).start()
     try:
         app = spec("app", "Generic Application", CommandLine=sleeper(tmp_path))
         driver.online(app)

@@ -23,10 +23,10 @@ def test_monitor_may_outlast_the_usual_limit_of_a_health_check(agent, driven, tm
 
 def test_a_hung_monitor_fails_after_one_timeout(agent, driven, tmp_path):
     values = agent(monitor=f"{RUNS}; if [ -e {tmp_path}/hang ]; then echo >>{tmp_path}/hang; sleep 600; fi")
-    made = spec("hung", "OCF Agent", **values, MonitorTimeout=1_500)
+    made = spec("hung", "OCF Agent", **values, MonitorTimeout=4_000)
     assert ONLINE is driven.online(replace(made, looks_alive_interval_ms=50, is_alive_interval_ms=600_000)).state
     (tmp_path / "hang").touch()
-    assert "within 1500 ms" in driven.wait_state(made, FAILED).detail
+    assert "within 4000 ms" in driven.wait_state(made, FAILED).detail
     assert "\n" == (tmp_path / "hang").read_text()
 
 

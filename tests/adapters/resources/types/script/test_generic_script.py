@@ -189,7 +189,13 @@ def online(resource):
     driver.send(BringOnline(resource=stuck.resource, epoch=1))
     assert ResourceState.ONLINE is driver.online(other).state
 
-    failed = driver.wait_state(stuck, ResourceState.FAILED)
+    def failures() -> list[ResourceReported]:
+        reports = driver.received(ResourceReported)
+        return [each for each in reports if each.resource == stuck.resource and each.state is ResourceState.FAILED]
+
+    # On a busy machine the timeout expires before the other resource is online.
+    wait_until(failures, "the hung script has failed")
+    failed = failures()[0]
     assert failed.terminated and "1232" in failed.detail
     driver.send(BringOnline(resource=stuck.resource, epoch=1))
     assert "1233" in driver.wait_state(stuck, ResourceState.FAILED).detail
