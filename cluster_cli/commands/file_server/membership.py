@@ -5,6 +5,7 @@ Both commands can be repeated after an interruption, and then complete the remai
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -79,7 +80,7 @@ def leave(invocation: Invocation, session: Session, server: Server) -> Screen:
     if shares := server["shares_with_domain_accounts"]:
         text = f"the Security of {', '.join(map(repr, shares))} has domain accounts: replace them with local ones first"
         raise failure(server, "accounts-in-use", text)
-    names = [each["name"] for each in server["network_names"] if each["Keytab"] == server["keytab"]]
+    names = [each["name"] for each in server["network_names"] if _uses_keytab_of(server, each)]
     unpublished = ["SecureUpdates", "Keytab", "DnsServers", "RequireDNS", "RequireKerberos"]
     changes: list[Change] = [("Resource", "set_private", name, [], unpublished) for name in names]
     if session.whatif:
@@ -104,6 +105,12 @@ def leave(invocation: Invocation, session: Session, server: Server) -> Screen:
     for note in result["notes"]:
         session.note(note)
     return common.done(f"'{server['name']}' has left the domain.", result)
+
+
+def _uses_keytab_of(server: Server, name: Mapping[str, Any]) -> bool:
+    """Return whether a Network Name has the server's keytab. Its path may be relative to their disk."""
+    mount_point = server["mount_point"] if server["disk"] in name["needs"] else ""
+    return bool(posixpath.normpath(posixpath.join(mount_point, name["Keytab"] or "")) == server["keytab"])
 
 
 def _check_changes(session: Session, changes: Sequence[Change]) -> None:
