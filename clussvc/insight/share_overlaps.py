@@ -13,8 +13,8 @@ from typing import Final
 
 from clussvc.insight.findings import WARNING, Finding
 from clussvc.model.config import Config, Resource
-from clussvc.model.resources import samba_settings
 from clussvc.model.resources.mirrors import DISK_TYPES
+from clussvc.model.resources.samba_settings import by_key, is_false
 from clussvc.resources.dependency import graph_of, providers_closure
 
 GANESHA, KERNEL = "NFS Share", "Kernel NFS Share"
@@ -82,13 +82,14 @@ def _risks(smb: _Directory, nfs: _Directory) -> Iterator[tuple[str, str]]:
 
 def _smb_share(config: Config, share: Resource) -> _Directory:
     servers = [each for each in _providers(config, share) if each.type == "File Server"]
-    settings = samba_settings.by_key(line for each in (*servers[:1], share) for line in _items(each, "Settings"))
+    settings = by_key(line for each in (*servers[:1], share) for line in _items(each, "Settings"))
     if security := _items(share, "Security"):
         is_writable = _grants_writing(security)
     else:
-        is_writable = "writelist" in settings or samba_settings.is_false(settings.get("readonly", "no"))
+        is_read_only = not is_false(settings.get("readonly", "no")) or is_false(settings.get("writeable", "yes"))
+        is_writable = "writelist" in settings or not is_read_only
     parts = _resolve(config, share, "".join(_items(share, "Path")))
-    is_cached = not samba_settings.is_false(settings.get("oplocks", "yes"))
+    is_cached = not is_false(settings.get("oplocks", "yes"))
     return _Directory(resource=share, parts=parts, is_writable=is_writable, is_cached=is_cached)
 
 

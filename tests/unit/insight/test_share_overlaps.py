@@ -38,6 +38,7 @@ def risks(smb, nfs, nfs_type="NFS Share"):
         ({}, {"Path": "other", "FurtherShares": ("all=.",)}, {OPLOCKS, LATE}),
         ({"Security": READERS}, {}, {OPLOCKS}),
         ({"Settings": ("read only = yes",)}, {"Access": READERS}, set()),
+        ({"Settings": ("writable = no",)}, {}, {OPLOCKS}),
         ({}, {"ShareAccess": ("/data *(ro,insecure)",)}, {LATE}),
         ({}, {"Access": READERS, "ShareAccess": ("data *(insecure,rw)",)}, {OPLOCKS, LATE}),
         ({"Settings": ("OpLocks = No",)}, {"ShareSettings": (NO_ATTRIBUTES,), "Settings": (NO_LISTINGS,)}, set()),
