@@ -67,7 +67,7 @@ def translate(sources: Sequence[Source], destination: Destination) -> Plan:
     for export in (each for each in exports if each.path in directories.used):
         path = PurePosixPath(export.path)
         if any(path.is_relative_to(each) or each.is_relative_to(path) for each in over_smb):
-            text = "is also shared over SMB; the two servers do not see each other's locks and caches"
+            text = "is also shared over SMB; the two servers do not see each other's share modes and caches"
             findings.note(export.where, f"{export.path} {text}")
         if inner := next((each for each in paths if path in PurePosixPath(each).parents), None):
             text = f"a file system that was mounted below it, perhaps {inner}, is no longer hidden once it is copied"

@@ -57,7 +57,7 @@ def translate(exports: Sequence[Export], plan: Plan) -> None:
     if any(re.search(r"sec=[\w:]*krb5", entry) for each in shares for entry in each.entries):
         values["Keytab"] = KEYTAB
         keytab = PurePosixPath(plan.destination.mount_point, KEYTAB)
-        plan.steps.append(f"Put the Kerberos keys of nfs/NAME into {keytab}; the NFS server needs them to start.")
+        plan.steps.append(f"Put the Kerberos keys of nfs/NAME into {keytab}; until then, Kerberos clients are refused.")
     plan.steps.append(
         "If the old rpc.mountd ran with --manage-gids, as on Debian, set ManageGroups=1 on the NFS Share."
     )

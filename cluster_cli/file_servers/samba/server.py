@@ -20,7 +20,7 @@ _HANDLED: Final = (
     "netbios aliases",
 )  # fmt: skip
 _FOR_MEMBERS: Final = ("idmap", "winbind", "template ", "realm", "password server")
-_MAY_BE_DROPPED: Final = ("max smbd processes", "server max protocol", "machine password timeout")
+_MAY_BE_DROPPED: Final = ("max smbd processes", "server max protocol")
 """Parameters that a File Server may refuse, and that do not decide who has access."""
 
 

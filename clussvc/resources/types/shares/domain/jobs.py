@@ -125,14 +125,16 @@ def _join(
             if addresses is not None and not connection.find_account(by):
                 require_free_name(connection.controller, connection.member.host_name, addresses)
             connection.member.write_krb5_conf(state, wanted.controllers)
-            notes = joining.join(connection, state, by, unit=unit, reuse_account=reuse_account, aliases=server.aliases)
+            is_kept, notes = joining.join(
+                connection, state, by, unit=unit, reuse_account=reuse_account, aliases=server.aliases
+            )
     notes += joining.id_conflicts(wanted.mapping)
     return {
         **_described(connection.member),
         "controller": connection.controller.name,
         "controller_address": connection.controller.address,
         "keytab": str(state / domains.KEYTAB),
-        "unchanged": before == connection.member and any("keeps it" in each for each in notes),
+        "unchanged": is_kept and before == connection.member,
         "notes": notes,
     }
 
@@ -234,8 +236,10 @@ def _identify(server: Server, account: str) -> Result:
 def _chown(server: Server, account: str, directory: str, mode: int | None, create: bool) -> Result:
     found, root = _identify(server, account), Path(server.mount_point or "/")
     path = Path(os.path.normpath(root / directory))
-    if not server.mount_point or not path.is_relative_to(root) or path.is_relative_to(server.state):
-        raise ClusterError("bad-argument", f"{path} is not a directory for data on the server's disk: choose one there")
+    if not server.mount_point or not path.is_relative_to(root):
+        raise ClusterError("bad-argument", f"{path} is not on the server's disk: choose a directory there")
+    if path.is_relative_to(server.state):
+        raise ClusterError("bad-argument", f"{path} holds the server's passwords and keys: choose another directory")
     with contextlib.ExitStack() as stack:
         handle = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
         stack.callback(os.close, handle)

@@ -118,11 +118,15 @@ def planned(state: Path, wanted: DomainSettings, *, remap_ids: bool) -> Membersh
 
 def join(
     connection: Connection, state: Path, by: Administrator, *, unit: str, reuse_account: bool, aliases: Sequence[str]
-) -> list[str]:
-    """Create the account unless the server already has a working one, and write the record. Return notes."""
+) -> tuple[bool, list[str]]:
+    """Create the account unless the server already has a working one, and write the record.
+
+    Return whether the account was kept, and notes.
+    """
     member, notes = connection.member, []
     existing = connection.find_account(by)
-    if existing and connection.is_trusted():
+    is_kept = bool(existing) and connection.is_trusted()
+    if is_kept:
         notes.append(f"The server already has the computer account {existing}, and keeps it.")
     else:
         _create_account(connection, by, existing=existing, unit=unit, reuse_account=reuse_account)
@@ -137,7 +141,7 @@ def join(
         os.fsync(secrets.fileno())
     sync_directory(state / "private")
     member.save(state)
-    return notes
+    return is_kept, notes
 
 
 def id_conflicts(mapping: IdMapping, etc: Path = Path("/etc")) -> Iterator[str]:

@@ -19,7 +19,7 @@ ROOT_ACCESS: Final = PropertyInfo(
     kind="D",
     default=0,
     maximum=1,
-    doc="1: root on a client has root's rights here. 0: it is mapped to nobody (root squash).",
+    doc="1: root on a client has root's rights here. 0: it becomes the anonymous user (root squash).",
 )
 MANAGE_GROUPS: Final = PropertyInfo(
     name="ManageGroups",
