@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, Protocol
+from typing import Any, Protocol
 
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
@@ -23,15 +23,12 @@ from clussvc.model.user_input.text import read_text
 from cluster_cli import file_servers, keepalived, pacemaker
 from cluster_cli.file_servers import destination
 from cluster_cli.file_servers.plan import Plan as SharesPlan
-from cluster_cli.file_servers.sources import Source, decode
+from cluster_cli.file_servers.sources import FILE_BYTES_MAX, Source, decode
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.pacemaker import fencing, formats
 from cluster_cli.pacemaker.plan import ImportPlan
 from cluster_cli.render import Screen
 from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, Session
-
-FILE_BYTES_MAX: Final = 16 << 20
-"""The limit for the input, both before and after decompression."""
 
 
 class Plan(Protocol):

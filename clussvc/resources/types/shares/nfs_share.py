@@ -38,7 +38,7 @@ from clussvc.resources.type_info import ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.shares.domain.member import require_visible
+from clussvc.resources.types.shares.domain.member import repair_namespaces, require_visible
 from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, preload, version3
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
@@ -234,7 +234,7 @@ class NFSShare(ResourceType):
                 self._unsaved.save()
                 self._unsaved = None
         if self._domain is not None and self._server is not None:
-            domain_accounts.keep_connected(self.resource, self._domain, self._server.pid)
+            repair_namespaces(self.resource, self._domain, [self._server.pid])
         if self._properties().version3_locks:
             version3.report_late_clients(self.resource)
         return True

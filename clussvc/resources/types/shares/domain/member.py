@@ -127,7 +127,7 @@ class Member:
             self.kill_winbindd()
             self._start_supervisor()
         elif self._winbindd_listens():  # Before that, the supervisor may not have entered its namespace.
-            self._repair([self._smbd.pid, self._supervisor.pid])
+            repair_namespaces(self._resource, self.tools, [self._smbd.pid, self._supervisor.pid])
         findings = read_findings(self.tools)
         for subject in supervisor.SUBJECTS:
             if findings.get(subject):
@@ -182,17 +182,20 @@ class Member:
             return True
         return False
 
-    def _repair(self, pids: Sequence[int]) -> None:
-        if damaged := [str(pid) for pid in pids if not namespace.is_intact(str(self.tools.private), pid)]:
-            try:
-                argv = namespace.command(self.tools.private, "repair", *damaged)
-                problem = self._resource.run(argv, limit_ms=REPAIR_TIMEOUT_MS).output
-            except ClusterError as error:
-                problem = error.message
-            if problem:
-                self._resource.raise_warning("namespace", f"{problem.strip()}: restart the resource")
-                return
-        self._resource.clear_warning("namespace")
+
+def repair_namespaces(resource: Resource, tools: Tools, pids: Sequence[int]) -> None:
+    """Restore the processes' view of the server's winbindd, which they lose when the node replaces certain files."""
+    problem = ""
+    if damaged := [str(pid) for pid in pids if not namespace.is_intact(str(tools.private), pid)]:
+        try:
+            argv = namespace.command(tools.private, "repair", *damaged)
+            problem = resource.run(argv, limit_ms=REPAIR_TIMEOUT_MS).output.strip()
+        except ClusterError as error:
+            problem = error.message
+    if problem:
+        resource.raise_warning("namespace", f"{problem}: restart the resource")
+    else:
+        resource.clear_warning("namespace")
 
 
 def read_findings(tools: Tools) -> dict[str, str]:
