@@ -29,6 +29,8 @@ class HealthSupervisor:
         self._context, self._quorum, self._network = context, quorum, network
         self.own = NodeHealth(context.node, probe)
         self.diagnosis = LinkDiagnosis()
+        self.lost_log = False
+        """Whether this node has lost its Raft log and waits for a new one. Only messages depend on it."""
         self.lag = LogLag()
         self._contact = LogContact(leader=None, is_leader=False, index=context.index)
 
@@ -125,8 +127,10 @@ class HealthSupervisor:
         me = context.member
         port = me.port if me else next((each.port for each in labels.values()), 0)
         labels[context.node] = NodeLabel(name=context.name if context.config else "this node", port=port)
-        own = diagnose_self(labels[context.node], self.fault, probe, context.leader.node)
-        self.diagnosis.evaluate(labels, context.node, own, context.table, probe, context.timing, context.now_ms)
+        own = diagnose_self(labels[context.node], self.fault, probe, context.leader.node, lost_log=self.lost_log)
+        self.diagnosis.evaluate(
+            labels, context.node, own, context.table, probe, context.timing, context.now_ms, lost_log=self.lost_log
+        )
         if not context.leader.here and context.phase is NodePhase.MEMBER:
             return
         for node, text in self.diagnosis.take_unreported(context.now_ms).items():

@@ -115,6 +115,7 @@ class NodeCore:
     * ``probe`` is the initial result of probing the node's disk.
     * ``endpoint`` is this node's endpoint from its configuration file, which the core records in the log.
     * ``outage`` is the one that began with the end of the previous service process, if its start is known.
+    * ``lost_log`` is whether the node has lost its Raft log and waits for a new one. The core only reports that.
     """
 
     def __init__(
@@ -133,6 +134,7 @@ class NodeCore:
         probe: NodeProbeResult | None = None,
         endpoint: Endpoint | None = None,
         outage: OpenOutage | None = None,
+        lost_log: bool = False,
     ) -> None:
         context = self._context = NodeContext(
             node=node, boot=boot, timing=timing, index=index, config=config, leftovers=bool(leftovers), now_ms=now_ms
@@ -141,6 +143,7 @@ class NodeCore:
         self._network = PeerNetwork(context, peers, endpoint)
         self._resources = LocalResources(context, leftovers)
         self._health = HealthSupervisor(context, self._quorum, self._network, probe)
+        self._health.lost_log = lost_log
         self._heartbeats = HeartbeatControl(context, self._quorum, self._health)
         self._timing = TimingMonitor(context)
         self._tie = TieFencing(context, self._quorum, self._health)
@@ -311,6 +314,7 @@ class NodeCore:
         context, access = self._context, self._quorum.access
         missing = "a majority" if self._quorum.disk is None else "the quorum disk or its owner"
         missing = missing if context.config is not None else "the configuration of the cluster"
+        missing = "a new Raft log" if self._health.lost_log else missing
         problems = self._health.diagnosis.summary() if context.phase is not NodePhase.MEMBER else ""
         if context.phase is NodePhase.ASKING and access.disk_problem:
             problems = "; ".join(filter(None, (problems, access.disk_advice(context.name))))
@@ -494,6 +498,7 @@ class NodeCore:
         """Leave the current log for that of the new quorum (docs/decisions/change-of-quorum.md)."""
         context = self._context
         self._quorum.switch(config)
+        self._health.lost_log = False
         # An admission request made under the old quorum must not be granted under the new one.
         context.admission.cancel_request()
         context.leader = LogLeader()

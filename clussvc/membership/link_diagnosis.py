@@ -71,8 +71,13 @@ def diagnose_peer(
     probe: NodeProbeResult,
     timing: Timing,
     now_ms: int,
+    *,
+    lost_log: bool = False,
 ) -> LinkProblem | None:
-    """Return what makes a peer unhealthy or unreachable, as this node sees it."""
+    """Return what makes a peer unhealthy or unreachable, as this node sees it.
+
+    ``lost_log`` is whether this node waits for a new Raft log. It then sends no heartbeats, so no peer receives any.
+    """
     heartbeat, silent_ms = table.last(peer), table.silent_ms(peer, now_ms)
     fault = heartbeat.fault if heartbeat is not None else HealthFault.NONE
     reason = probe.unreachable.get(peer)
@@ -90,8 +95,8 @@ def diagnose_peer(
         return LinkProblem(
             kind="no heartbeats",
             text=f"{label.name} is reachable on TCP port {label.port}, but its heartbeats (UDP port {label.port}) "
-            f"do not arrive at {my_name}: open that port in the firewalls between them, or check whether the "
-            f"service on {label.name} hangs",
+            f"do not arrive at {my_name}. Run 'cluster /status' on {label.name} to see whether its service hangs or is "
+            "waiting for a new Raft log; otherwise open that port in the firewalls between them",
         )
     if fault is not HealthFault.NONE:
         return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, reason))
@@ -100,7 +105,7 @@ def diagnose_peer(
     if reason is not None:
         text = f"{label.name} sends heartbeats, but its TCP connection fails: {reason}"
         return LinkProblem(kind="no connection", text=text)
-    if not _receives_from(heartbeat, me, timing):
+    if not lost_log and not _receives_from(heartbeat, me, timing):
         return LinkProblem(
             kind="receives no heartbeats",
             text=f"{label.name} sends heartbeats, but receives none (UDP port {label.port}) from {my_name}: open "
@@ -141,9 +146,16 @@ def _receives_from(heartbeat: Heartbeat, node: NodeId, timing: Timing) -> bool:
 
 
 def diagnose_self(
-    me: NodeLabel, fault: HealthFault, probe: NodeProbeResult, leader: NodeId | None
+    me: NodeLabel, fault: HealthFault, probe: NodeProbeResult, leader: NodeId | None, *, lost_log: bool = False
 ) -> LinkProblem | None:
     """Describe this node's own fault, with the remedy if one is known."""
+    # A disk fault comes first, because the node could not store a new log.
+    if lost_log and fault not in (HealthFault.UNWRITABLE, HealthFault.STUCK):
+        return LinkProblem(
+            kind="lost log",
+            text=f"{me.name} has lost its Raft log, and sends no heartbeats until it has a new one: run "
+            "'cluster /quorum /renewlog' on another node",
+        )
     if fault is HealthFault.NONE:
         return None
     reason = probe.unwritable if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK) else ""
@@ -181,13 +193,17 @@ class LinkDiagnosis:
         probe: NodeProbeResult,
         timing: Timing,
         now_ms: int,
+        *,
+        lost_log: bool = False,
     ) -> None:
         """Re-evaluate all ``nodes``, which include this one (``me``). ``own`` is the result of diagnose_self."""
         self._next_ms = now_ms + CHECK_INTERVAL_MS
         found = {me: own} if own else {}
         for peer, label in nodes.items():
             if peer != me:
-                problem = diagnose_peer(peer, label, me, nodes[me].name, table, probe, timing, now_ms)
+                problem = diagnose_peer(
+                    peer, label, me, nodes[me].name, table, probe, timing, now_ms, lost_log=lost_log
+                )
                 found |= {peer: problem} if problem else {}
         present = {(node, problem.kind): problem for node, problem in found.items()}
         self._from_ms = {each: self._from_ms.get(each, now_ms) for each in present}

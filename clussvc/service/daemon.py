@@ -302,6 +302,7 @@ class ClusterService(Runtime):
             probe=self._health_probe.first_check(),
             endpoint=self._endpoint,
             outage=outage,
+            lost_log=bool(self._lost_log),
         )
 
     def _register_actions(self) -> None:
@@ -537,7 +538,8 @@ class ClusterService(Runtime):
             self._shortcomings += (self._logs.problem,)
         else:
             self._start_network()
-            self._shortcomings += (self._logs.problem,) if self._lost_log else ()
+            if self._lost_log:
+                log.warning("service.shortcoming", because=self._logs.problem)
         self._shortcomings += self._fencing.open(self._timing)
         for shortcoming in self._shortcomings:
             log.warning("service.shortcoming", because=shortcoming)
@@ -963,7 +965,7 @@ class ClusterService(Runtime):
             for address in self._interfaces.missing
         ]
         problems = (
-            self._logs.problem if self._rollback.reverted_reason else "",
+            self._logs.problem if self._rollback.reverted_reason or self._lost_log else "",
             self._announcer.problem,
             self._metrics.problem,
         )

@@ -189,3 +189,17 @@ def test_a_node_with_keys_from_before_a_rotation_is_named_with_the_remedy(why: s
     assert "/rotatekeys" in text
     # A crashed node also closes its connections, and must not be evicted for that.
     assert ("evict it" in text) == ("certificate" in why)
+
+
+def test_a_connected_peer_without_heartbeats_may_be_waiting_for_a_new_log() -> None:
+    """Only that node knows whether it sends heartbeats, so the firewall is not the first suspect."""
+    text = diagnosis(table(), HEALTHY, 2_000 + NO_HEARTBEAT_MS)
+
+    assert text.index("'cluster /status' on NODE2") < text.index("new Raft log") < text.index("firewalls")
+
+
+def test_a_lost_log_does_not_hide_a_disk_fault() -> None:
+    problem = diagnose_self(NODE1, HealthFault.UNWRITABLE, NodeProbeResult(unwritable="full"), None, lost_log=True)
+
+    assert problem is not None
+    assert "is not writable (full)" in problem.text
