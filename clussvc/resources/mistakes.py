@@ -7,6 +7,7 @@ release.
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Collection, Iterator
 from typing import Final
@@ -35,6 +36,10 @@ _MILLISECONDS: Final = {
 }
 """Properties in milliseconds, each with its attribute and the value below which seconds were probably meant."""
 _WINDOW: Final = ("FailbackWindowStart", "FailbackWindowEnd")
+_DEVICE_DIRECTORIES: Final = frozenset({"block", "cciss", "disk", "etherd", "loop", "mapper", "md", "mpath", "shm"})
+"""Directories in /dev that are not volume groups."""
+_MAPPED_VOLUME: Final = re.compile(r"/dev/(?:mapper/|disk/by-id/dm-name-)((?:[^/-]|--)+)-(?:[^/-]|--)+")
+"""VG-LV, in which the hyphens of both names are doubled."""
 
 
 def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | None = None) -> Iterator[SettingProblem]:
@@ -96,19 +101,45 @@ def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:
 
 
 def _of_volume(config: Config, disk: Resource) -> Iterator[SettingProblem]:
-    """Find a volume of the same volume group in another group. Its start would take the disks away from this one."""
-    name = _volume_group(disk)
-    for other in config.resources.values() if name else ():
-        if other.group != disk.group and _volume_group(other) == name:
-            group = config.groups[other.group].name
-            reason = f"disk {other.name!r} of group {group} is in the volume group {name} too, which only one node can "
-            reason += "own; put both disks into one group, or use another volume group"
-            yield SettingProblem(name="Disk", reason=reason, certain=disk.persistent_state and other.persistent_state)
+    """Find a volume of the same volume group in another group. The start of one takes the disks away from the other."""
+    path = _physical_disk(disk)
+    for other in config.resources.values() if path else ():
+        paths = (path, _physical_disk(other))
+        if other.group != disk.group and (name := _common_volume_group(*paths)):
+            # Only VG/LV proves that there is such a volume group. Other devices can have paths of the other forms.
+            is_proven = any(not each.startswith("/") for each in paths) and all(map(_volume_group, paths))
+            group, verb = config.groups[other.group].name, "is" if is_proven else "seems to be"
+            reason = f"disk {other.name!r} of group {group} {verb} in the volume group {name} too, which only one node "
+            reason += "can own; put both disks into one group, or use another volume group"
+            certain = is_proven and disk.persistent_state and other.persistent_state
+            yield SettingProblem(name="Disk", reason=reason, certain=certain)
 
 
-def _volume_group(resource: Resource) -> str:
-    disk = str(resource.private.get("Disk", "")) if resource.type == "Physical Disk" else ""
-    return disk.partition("/")[0] if disk.count("/") == 1 and resource.instance_of is None else ""
+def _physical_disk(resource: Resource) -> str:
+    is_disk = resource.type == "Physical Disk" and resource.instance_of is None
+    return str(resource.private.get("Disk", "")) if is_disk else ""
+
+
+def _common_volume_group(first: str, second: str) -> str:
+    """Return the volume group that one of two disks takes over at its start, if it also holds the other one."""
+    for taking, other in ((first, second), (second, first)):
+        name = _volume_group(taking)
+        if name and name in (_volume_group(other), _mapped_volume_group(other)):
+            return name
+    return ""
+
+
+def _volume_group(disk: str) -> str:
+    """Return the VG of ``VG/LV`` or ``/dev/VG/LV``. With these forms, the cluster takes over the volume group."""
+    name, _, volume = disk.removeprefix("/dev/").partition("/")
+    is_other_device = disk.startswith("/") and name in _DEVICE_DIRECTORIES
+    return name if volume and "/" not in volume and not is_other_device else ""
+
+
+def _mapped_volume_group(disk: str) -> str:
+    """Return the VG of a device mapper name. Such a disk takes over nothing, but can lose its volume group."""
+    found = _MAPPED_VOLUME.fullmatch(disk)
+    return found[1].replace("--", "-") if found else ""
 
 
 def _mount_point(resource: Resource) -> str:

@@ -25,3 +25,34 @@ def test_a_volume_group_in_two_groups_is_reported(second_group, disks, is_report
     config = cluster(group("A", 1), group("B", 2), first, second)
 
     assert is_reported == any("volume group vg" in each.reason for each in mistakes_of(config, first, ["Disk"]))
+
+
+@pytest.mark.parametrize(
+    ("disks", "outcome"),
+    [
+        (("my-vg/one", "my-vg/two"), "refused"),
+        (("my-vg/one", "/dev/my-vg/two"), "refused"),
+        (("/dev/my-vg/one", "/dev/my-vg/two"), "warning"),
+        (("my-vg/one", "/dev/mapper/my--vg-t--wo"), "warning"),
+        (("/dev/my-vg/one", "/dev/disk/by-id/dm-name-my--vg-two"), "warning"),
+        (("my/one", "/dev/mapper/my--vg-two"), None),
+        (("/dev/my-vg/one", "/dev/other/two"), None),
+        # Neither of these takes over a volume group or reserves its disks.
+        (("/dev/mapper/my--vg-one", "/dev/mapper/my--vg-two"), None),
+        (("/dev/md/one", "/dev/md/two"), None),
+        (("/dev/disk/by-id/one", "/dev/disk/by-id/two"), None),
+        (("/srv/one.img", "/srv/two.img"), None),
+    ],
+)
+def test_other_spellings_are_reported_for_both_disks(disks, outcome):
+    """A path that might belong to another kind of device is never refused."""
+    both = [
+        replace(resource(name, name), type="Physical Disk", private={"Disk": disk}, persistent_state=True)
+        for name, disk in zip("AB", disks, strict=True)
+    ]
+    config = cluster(group("A", 1), group("B", 2), *both)
+
+    for disk in both:
+        found = [*mistakes_of(config, disk, ["Disk"])]
+        assert ([outcome] if outcome else []) == ["refused" if each.certain else "warning" for each in found]
+        assert all("volume group my-vg too" in each.reason for each in found)
