@@ -112,11 +112,12 @@ def _addresses(instance: Statement, plan: Plan, taken: set[str]) -> Iterator[Pla
 def _prefix_length(address: ipaddress.IPv4Interface | ipaddress.IPv6Interface, where: str, plan: Plan) -> int:
     """Return the prefix length with which the address comes online, as far as the nodes' subnets are known."""
     given, longest = address.network.prefixlen, address.max_prefixlen - 1
+    if given > longest:
+        return given  # A host prefix needs no subnet. keepalived also uses one for an address without a length.
     known = [each.prefixlen for each in plan.subnets if address.ip in each and each.prefixlen <= longest]
-    prefix = max(known, default=min(given, longest))
+    prefix = max(known, default=given)
     if prefix != given:
-        reason = "like the nodes' subnet" if known else "or that of its interface's subnet if it is in one"
-        plan.note(f"{where}: {address} gets the prefix length {prefix}, {reason}.")
+        plan.note(f"{where}: {address} gets the prefix length {prefix}, like the nodes' subnet.")
     return prefix
 
 

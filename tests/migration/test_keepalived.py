@@ -36,7 +36,7 @@ GUIDE = Guide(
     + run("NODE1", "cluster node drain NODE1 --wait")
     + notified(*CUT_OVER, "BACKUP", "MASTER", "BACKUP")
     + run("NODE1", "cluster node resume NODE1 --wait")
-    + run("NODE1 expect=SubnetMask=24", "sed s,/24,, /etc/keepalived/keepalived.conf | cluster import -")
+    + run("NODE1 expect=SubnetMask=24", "sed s,/24,/16, /etc/keepalived/keepalived.conf | cluster import -")
     # Without a healthy node the address is offline, and it starts on the first that recovers.
     + run("NODE3 NODE2 NODE1", "systemctl stop haproxy")
     + run("NODE1 wait expect='(?s)(#.*Failed.*){3}'", "cluster group haproxy")
@@ -69,9 +69,9 @@ vrrp_instance V6 {
 }
 ```
 <!-- run NODE1 $ cluster group balancer /online /wait:0; cluster group BOTH /online -->
-<!-- run NODE3 wait expect=10.77.0.61/24 expect=2001:db8::61/64 $ ip address -->
+<!-- run NODE3 wait expect=10.77.0.61/32 expect=2001:db8::61/64 $ ip address -->
 <!-- run NODE2 $ systemctl restart haproxy -->
-<!-- run NODE2 wait expect=10.77.0.61/24 expect=2001:db8::61/64 $ ip address -->
+<!-- run NODE2 wait expect=10.77.0.61/32 expect=2001:db8::61/64 $ ip address -->
 <!-- run NODE3 NODE2 $ systemctl stop haproxy -->
 <!-- run NODE1 wait expect='(?s)(#.*Failed.*){3}' $ cluster group balancer -->
 <!-- run NODE1 wait expect='BOTH +NODE. +Online' $ cluster group BOTH -->

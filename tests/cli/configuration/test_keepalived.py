@@ -168,5 +168,17 @@ def test_remarks_on_translated_lines_are_notes(text, expected):
 
 
 def test_an_address_gets_the_prefix_length_of_the_nodes_subnet():
-    plan = translate(instance(address="192.0.2.50"), subnets=[ip_network("192.0.2.0/24")])
+    plan = translate(instance(address="192.0.2.50/16"), subnets=[ip_network("192.0.2.0/24")])
     assert private(plan.groups[0])[0]["SubnetMask"] == "24"
+
+
+@pytest.mark.parametrize("subnets", [[], [ip_network("192.0.2.0/24"), ip_network("2001:db8::/64")]])
+@pytest.mark.parametrize(
+    ("address", "name", "length"),
+    [("192.0.2.50/32", "SubnetMask", "32"), ("192.0.2.50", "SubnetMask", "32"), ("2001:db8::5", "PrefixLength", "128")],
+)
+def test_a_host_prefix_is_kept(address, name, length, subnets):
+    plan = translate(instance(address=address), subnets=subnets)
+
+    assert length == private(plan.groups[0])[0][name]
+    assert "prefix length" not in " ".join(plan.notes)
