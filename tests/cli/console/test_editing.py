@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 from playwright.sync_api import expect
 
@@ -239,3 +240,19 @@ def test_an_address_with_a_health_check_is_created(console, page):
     confirm(page, "Create")
     assert values(console, "Resource", "private", "LB Check")["Target"] == "[::1]:80"
     assert [*values(console, "Group", "properties", "LB")["FirmLocalDependencies"]] == ["LB Health"]
+
+
+def test_a_file_server_shows_its_domain_and_the_command_that_joins_it(console, page):
+    name = "Ann's Server"
+    console.command("res", name, "/create", "/group:APP", "/type:File Server")
+    page.evaluate("name => { location.hash = `#resource=${encodeURIComponent(name)}`; }", name)
+    expect_text(page, f"cluster file-server join {shlex.quote(name)} --domain DOMAIN --user Administrator")
+
+    console.command("res", name, "/priv", "Domain=ad.example.com", "ComputerName=FS1")
+    console.command("res", name, "/online")
+    server, text = console.access.config().resource_named(name).id, "No domain controller answers"
+    console.access.execute(SetResourceWarning(resource=server, node=NodeId(1), key="domain", text=text))
+    expect_text(
+        page, re.compile(r"ad\.example\.com.*FS1.*file-server status"), ".card:has(h2:text('Active Directory'))"
+    )
+    expect_text(page, text)

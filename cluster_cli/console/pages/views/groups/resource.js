@@ -8,6 +8,7 @@ import {
 } from "../../widgets/index.js";
 import { actionBar, resourceActions } from "./actions.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
+import { domainCard } from "./domain.js";
 import { nodesOf, none, problemsCard, stateBadges } from "./status.js";
 
 const MAIN_POLICIES = ["RestartAction", "RestartThreshold", "RestartPeriod", "PendingTimeout"];
@@ -40,6 +41,7 @@ async function configuration({ name, type, depends_on: providers, alternatives }
     ["Needed by", links(dependents, resourceLink)],
   ]);
   return [
+    type === "File Server" && domainCard(name, settings.lines),
     columns(
       editableCard("Settings", () => editResourceSettings(name, type), propertyFacts(settings)),
       editableCard("Policies", () => editProperties("resource", name), propertyFacts(policies, MAIN_POLICIES)),
