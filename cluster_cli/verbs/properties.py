@@ -189,10 +189,7 @@ class Properties:
             for method, part in (("set_properties", shared), ("set_private", own))
         ]
         common.assess_properties(shared, session, self._served, self._name)
-        notes = [] if session.whatif else self._notes_of(changes)
         session.change_many(changes)
-        for note in notes:
-            session.note(note)
         if session.collected:
             from cluster_cli.commands import configuration
 
@@ -200,13 +197,6 @@ class Properties:
             return self._call.with_difference(replace(preview, text=printable(preview.text)))
         names = [name for part in (shared, own) for name in (*part.names, *(each.name for each in part.assignments))]
         return Screen(text="", data={"changed": names})
-
-    def _notes_of(self, changes: Sequence[Sequence[Any]]) -> list[str]:
-        """Return the notes from a preview of the changes, because the answer to a batch has none."""
-        session = self._call.session
-        if not session.has_impact:
-            return []
-        return list(session.call("Configuration", "suppose", [[*one[:2], [*one[2:]], {}] for one in changes])["notes"])
 
     def _common_test(self, names: Sequence[str]) -> Callable[[str], bool]:
         """Return a test of whether a name is to be treated as a common property.

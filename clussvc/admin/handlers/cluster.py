@@ -16,7 +16,7 @@ from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change
 from clussvc.admin.handlers.properties import private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
-from clussvc.admin.many import Change, prepare
+from clussvc.admin.many import Change, DryRun, prepare
 from clussvc.admin.own_certificate import expiry_ms_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.admin.values import Assigned, common_changes
@@ -283,9 +283,11 @@ class ClusterHandler(Handler):
         return DeferredUpdate(lambda identifier: self._batch(changes, identifier))
 
     def _batch(self, changes: list[Change], identifier: str) -> Update:
-        batch = prepare(self.access, changes, identifier, self.change_method)
+        dry_run = DryRun(self.access)
+        batch = prepare(self.access, changes, identifier, self.change_method, dry_run)
         if isinstance(batch, Report):
             raise Refused(batch)
+        self.notes += dry_run.notes
         self.types_checked = True
         return batch
 

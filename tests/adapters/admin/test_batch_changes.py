@@ -113,3 +113,25 @@ def test_a_batch_too_large_for_a_log_entry_is_refused_before_it_is_proposed(
         local.change_many(batch)
 
     assert [] == place.access.executed
+
+
+DOUBTFUL = ("Group", "set_properties", "Cluster Group", [{"name": "FailbackWindowStart", "text": "3"}], [])
+
+
+def test_a_batch_has_the_notes_of_its_changes(local: ClusterClient) -> None:
+    local.change(*DOUBTFUL)
+    (note,) = local.notes
+    local.notes.clear()
+
+    local.change_many([DOUBTFUL, ("Group", "create", "WEB")])
+
+    assert "no effect until FailbackWindowEnd is set" in note
+    assert [note] == local.notes
+
+
+def test_a_refused_batch_leaves_no_notes_for_the_next_one(local: ClusterClient) -> None:
+    with pytest.raises(CommandRefused):
+        local.change_many([DOUBTFUL, ("Group", "delete", "WEB")])
+    local.change_many([("Group", "create", "WEB")])
+
+    assert [] == local.notes
