@@ -537,6 +537,8 @@ class Runtime:
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         """Read the event history; see ``ClusterAccess.history``."""
+        # Readers see an entry's configuration before the core's thread has passed its events to the writer.
+        self.wait_for_index(self.applied_index, CATCH_UP_MS)
         self._writer.catch_up()
         found = self._store.history(after=after, limit=limit, only=only)
         if not found and wait_ms > 0:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from unittest import mock
 
@@ -19,6 +20,7 @@ from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record
 from clussvc.service import runtime
 from clussvc.service.runtime import INBOX_MAX, HistoryWriter, Inbox, Runtime
+from tests.waiting import wait_until
 
 CONFIG = Config(cluster=ClusterId("c"), name="T")
 VIEW = SimpleNamespace(node=NodeId(1))
@@ -230,6 +232,31 @@ def test_the_core_gets_turns_between_the_records_of_a_long_entry() -> None:
 
     assert happened.index("turn", 1) == 1 + runtime.LINES_PER_TURN_MAX
     assert [one for one in happened if one != "turn"] == [*range(1000, 1500)]
+
+
+def test_the_history_has_the_events_of_a_configuration_that_is_visible(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The reader arrives after the core has applied an entry, but before the end of that turn."""
+    monkeypatch.setattr(runtime, "CATCH_UP_MS", 60_000)
+    store, reads = SlowStore(), []
+    store.history = lambda **_: [entry(cursor) for _, cursors in store.saved for cursor in cursors]
+
+    def handle(event, **_):
+        core.index = 1
+        reads.append(pool.submit(loop.history, after=0, limit=10))
+        wait_until(lambda: reads[0].done() or loop._applied._waiters, "the reader has finished or is blocked")
+        return []
+
+    core = SimpleNamespace(index=0, config=CONFIG, quorum_until_ms=0, view=lambda _: VIEW, handle=handle)
+    loop = Runtime(
+        core=core, inbox=Inbox(), clock=runtime.SystemClock(), store=store, log_record=print, take_heartbeats=tuple
+    )
+    monkeypatch.setattr(loop.secrets, "learn_from_history", lambda: None)
+    records = (entry(0).record,)
+    with ThreadPoolExecutor(1) as pool:
+        loop._turn(Committed(index=1, proposal=SimpleNamespace(at_ms=0), config=CONFIG, refusal=None, records=records))
+    loop._writer.close()
+
+    assert [each.cursor for each in reads[0].result()] == [1000]
 
 
 def test_queued_commands_share_a_turn_for_a_limited_time() -> None:
