@@ -109,6 +109,20 @@ class Cluster:
             self._wait(partial(self.is_active_member, node), True, f"active membership of {node.name} is", timeout_s)
             self.wait_nodes({one.name: "Up" for one in self.lab.nodes}, on=node, timeout_s=timeout_s)
 
+    def wait_caught_up(self, *nodes: Node) -> None:
+        """Wait until each of these nodes (default: all) has applied every log entry that one of them has applied now.
+
+        A command returns once its own node has applied the change. Other nodes may still answer from the state before.
+        """
+
+        def applied(node: Node) -> int:
+            return int(self.query("cluster", on=node)["index"])
+
+        nodes = nodes or tuple(self.lab.nodes)
+        newest = max(map(applied, nodes))
+        names = ", ".join(node.name for node in nodes)
+        self._wait(lambda: min(newest, *map(applied, nodes)), newest, f"{names} have applied entry", STEP_TIMEOUT_S)
+
     def wait_group(self, node: str, state: str = "Online", *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
         """Wait until ``on`` reports the web group on ``node`` in this state."""
         expected = GroupState(node=node, state=state)
@@ -246,12 +260,20 @@ class Cluster:
         node.start_service()
 
     def form(self, profile: str, quorum: str = "majority") -> None:
-        """Create the cluster, join all other machines, and wait until every node is up."""
+        """Create the cluster, join all other machines, and wait until every node is up and has a vote."""
         self.create(profile, quorum)
         for node, token in zip(self.lab.nodes[1:], self.tokens(), strict=True):
             self.join(node, token)
             self.wait_nodes({one.name: "Up" for one in self.lab.nodes[: node.number]}, on=self.lab[1])
         self.wait_all_up()
+        # A node gets its vote only after it has been admitted.
+        names = [node.name for node in self.lab.nodes]
+        for node in self.lab.nodes:
+            self._wait(partial(self._voters, node), names, f"{node.name} reports the voters as", STEP_TIMEOUT_S)
+
+    def _voters(self, on: Node) -> list[str]:
+        quorum = self.query("/quorum", on=on)
+        return list(quorum["voters"]) if quorum else []
 
     def create_web_group(self, *, failback: bool, report: Callable[[str], None] = lambda _: None) -> None:
         """Create the web group (an IP address, a web server and an application) and bring it online."""

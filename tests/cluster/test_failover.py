@@ -110,13 +110,13 @@ def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
 def test_a_planned_move(cluster: Cluster, probe: Probe) -> None:
     """The group ends up on the named node and leaves nothing on the old one."""
     first, _, third = cluster.lab.nodes
-    command_s = time.monotonic()
     shown = cluster.command("group", GROUP, f"/moveto:{third.name}", "/wait:60")
 
     assert third.name in shown and "Online" in shown
     assert [] == cluster.group_footprint(first)
-    probe.wait_answered(since_s=command_s)
-    assert probe.attempts()[-1].node == third.name
+    moved_s = time.monotonic()
+    probe.wait_answered(since_s=moved_s)
+    assert {third.name} == {each.node for each in probe.attempts() if each.answer and each.begun_s > moved_s}
 
 
 def test_a_node_is_stopped_cleanly(cluster: Cluster, probe: Probe) -> None:

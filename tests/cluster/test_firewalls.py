@@ -118,8 +118,11 @@ def pair(directory: Path) -> Iterator[Pair]:
 
 def test_both_directions_pass_through_the_same_firewall(pair: Pair) -> None:
     """Every connection succeeds although each firewall knows only its own, and both firewalls carry some."""
-    eventually(lambda: pair.answers() == {"answered": 100}, "all clients reach the server through the firewalls")
-    assert all(pair.passed(node) > 10 for node in pair.lab.nodes)
+    # A firewall that has converged alone also serves all clients.
+    eventually(
+        lambda: pair.answers() == {"answered": 100} and all(pair.passed(node) > 10 for node in pair.lab.nodes),
+        "all clients reach the server, and both firewalls carry some",
+    )
 
 
 def test_a_firewall_that_loses_one_side_leaves_both(pair: Pair) -> None:

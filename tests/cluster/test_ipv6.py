@@ -90,6 +90,7 @@ def test_heartbeats_and_the_raft_log_work_over_ipv6_only(cluster: Cluster) -> No
     before = heartbeats(second)
     for number in range(3):
         cluster.command("group", f"G{number}", "/create", on=third)
+        cluster.wait_caught_up(first, third)
         cluster.command("group", f"G{number}", "/delete", on=first)
     eventually(lambda: heartbeats(second) >= before + 30, "heartbeats arrive")
     eventually(lambda: heartbeat_increase(second)[0] <= MANY // 3, "multicast replaces unicast")

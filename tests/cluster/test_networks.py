@@ -115,8 +115,8 @@ def test_a_nonexistent_interface_is_refused_when_set(cluster: Cluster) -> None:
     try:
         assert "NODE3 has no network interface 'eht0'" in second.cluster(*create, "Network=eht0").stderr
         assert "cannot start on some nodes: NODE1 has no" in second.cluster(*create, "Network=only2").stderr
-        cluster.command("res", "Spare", "/priv", f"Network={PUBLIC}")
-        cluster.command("res", "Spare", "/online", "/wait")
+        cluster.command("res", "Spare", "/priv", f"Network={PUBLIC}", on=second)
+        cluster.command("res", "Spare", "/online", "/wait", on=second)
         refused = second.cluster("res", "Spare", "/priv", "Network=only2")
         assert refused.returncode
         assert f"{first.name} has no network interface 'only2'" in refused.stderr
@@ -150,7 +150,8 @@ def test_a_network_that_is_cut_everywhere_moves_nothing(cluster: Cluster) -> Non
     """If clients can reach no node, a move gains nothing. The other network keeps the nodes connected."""
     first, second, _ = cluster.lab.nodes
     worker = cluster.process(first, WORKER)
-    for node in cluster.lab.nodes:
+    # The owner goes last. If it were the only node without the network for a second, its group would move.
+    for node in reversed(cluster.lab.nodes):
         node.mute(0)
     wait_states(cluster, PUBLIC, "Partitioned", "Unreachable", "Unreachable", "Unreachable")
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
@@ -167,6 +168,7 @@ def test_network_roles(cluster: Cluster) -> None:
     """
     first, second, _ = cluster.lab.nodes
     cluster.command("net", PUBLIC, "/prop", "Role=2")
+    cluster.wait_caught_up()
     assert first.cluster("net", HEART, "/prop", "Role=0").returncode != 0
     assert cluster.query("cluster", "/listnetpri", on=first) == [HEART]
     worker = cluster.process(first, WORKER)

@@ -41,15 +41,16 @@ def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> Non
         cluster.command(*args)
     both = {"FARM#1": (first.name, "Online"), "FARM#2": (second.name, "Online")}
     eventually(lambda: farm(cluster, on=third) == both, "both instances are online")
+    # An instance is online once its shell has started, which may be before the shell has run its commands.
+    eventually(lambda: application(cluster, first) and application(cluster, second), "both applications run")
     undisturbed = application(cluster, second)
-    assert None not in (application(cluster, first), undisturbed)
     assert application(cluster, third) is None
     assert {f"{first.name} 1", f"{second.name} 2"} == set(started.read_text().splitlines())
 
     first.crash()
     taken = {"FARM#1": (third.name, "Online"), "FARM#2": (second.name, "Online")}
     eventually(lambda: farm(cluster, on=second) == taken, "the spare has the instance")
-    assert application(cluster, third) is not None
+    eventually(lambda: application(cluster, third), "the application runs on the spare")
     assert undisturbed == application(cluster, second)
     assert f"{third.name} 1" == started.read_text().splitlines()[-1]
     because = cluster.command("explain", "FARM#1", on=second)
@@ -64,7 +65,7 @@ def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> Non
     cluster.command("group", FARM, "/offline", f"/node:{second.name}", "/wait:60")
     ended = {"FARM#1": (first.name, "Online"), "FARM#2": (second.name, "Offline")}
     eventually(lambda: farm(cluster, on=third) == ended, "one runs, one does not")
-    assert application(cluster, first) is not None
+    eventually(lambda: application(cluster, first), "the moved application runs")
     assert [None, None] == [application(cluster, second), application(cluster, third)]
 
     cluster.command("group", FARM, "/offline", "/wait:60")

@@ -13,6 +13,7 @@ import pytest
 
 from cluster_cli.lab.cluster import GROUP, WEB_SERVER, WORKER, Cluster
 from cluster_cli.lab.lab import VIP, Node, eventually
+from tests.cluster.timing import restore_timing
 
 
 @pytest.mark.parametrize("program", [WEB_SERVER, WORKER])
@@ -83,7 +84,7 @@ def test_a_service_that_dies_takes_its_resources_with_it(cluster: Cluster) -> No
 def test_the_state_outlives_the_crash_of_all_machines(cluster: Cluster) -> None:
     """After a power failure right after an acknowledged change, the change is kept and the group starts by itself."""
     cluster.command("group", GROUP, "/prop", "FailoverThreshold=7", "Description=survives", on=cluster.lab[2])
-    before = configuration(cluster)
+    before = configuration(cluster, on=cluster.lab[2])
     for node in cluster.lab.nodes:
         node.crash()
     for node in cluster.lab.nodes:
@@ -92,7 +93,7 @@ def test_the_state_outlives_the_crash_of_all_machines(cluster: Cluster) -> None:
     cluster.wait_all_up()
     cluster.owner(on=cluster.lab[1])
 
-    assert before == configuration(cluster)
+    assert before == configuration(cluster, on=cluster.lab[1])
     assert "survives" in cluster.command("group", GROUP, "/prop")
 
 
@@ -108,10 +109,9 @@ def test_a_second_service_on_the_same_data_is_refused(cluster: Cluster) -> None:
     cluster.wait_group(first.name, on=first)
 
 
-def configuration(cluster: Cluster) -> list[Any]:
+def configuration(cluster: Cluster, *, on: Node) -> list[Any]:
     """Return all properties of all objects."""
-    first = cluster.lab[1]
-    return [cluster.query(kind, what, on=first) for kind in ("node", "group", "res") for what in ("/prop", "/priv")]
+    return [cluster.query(kind, what, on=on) for kind in ("node", "group", "res") for what in ("/prop", "/priv")]
 
 
 def shows(cluster: Cluster, node: Node, profile: str) -> bool:
@@ -136,3 +136,4 @@ def test_the_timing_profile_is_changed_while_everything_runs(cluster: Cluster) -
     assert cluster.process(first, WEB_SERVER) == server, cluster.command("events", "/limit:40")
     assert cluster.coordinator(first) == leader
     assert "went down" not in cluster.command("events", "/limit:8")
+    restore_timing(cluster)

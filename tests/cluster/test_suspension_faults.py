@@ -17,7 +17,7 @@ import pytest
 
 from clussvc.linux.process.cgroups import NO_FREEZER
 from cluster_cli.lab.cluster import Cluster, GroupState
-from cluster_cli.lab.lab import Node, eventually
+from cluster_cli.lab.lab import Node, children_of, eventually
 from tests.adapters.fencing import test_watchdog
 from tests.adapters.resources.suspending import needs_freezer
 from tests.adapters.resources.types.disk.machine import needs_loops
@@ -92,18 +92,23 @@ class Scene:
             self.owner.start_service()
 
     @contextlib.contextmanager
-    def blocked_in_the_kernel(self) -> Iterator[None]:
-        """Put the program into uninterruptible sleep, by freezing a file system below it on the owner."""
+    def blocked_in_the_kernel(self) -> Iterator[int]:
+        """Put the program into uninterruptible sleep, by freezing a file system below it. Yield its process id."""
         image = self.directory / "image"
         subprocess.run(["mkfs.ext4", "-q", image, "4M"], check=True, capture_output=True)
         self.owner.run("mount", "-o", "loop", str(image), str(self.point)).check_returncode()
         try:
             self.owner.run("fsfreeze", "--freeze", str(self.point)).check_returncode()
-            eventually(lambda: any(map(is_uninterruptible, self.programs(self.owner))), "the write blocks")
-            yield
+            eventually(self._is_write_blocked, "the write blocks")
+            yield self.programs(self.owner)[0]
         finally:
             self.owner.run("fsfreeze", "--unfreeze", str(self.point))
             self.owner.run("umount", "--lazy", str(self.point))
+
+    def _is_write_blocked(self) -> bool:
+        # The shell is also in uninterruptible sleep during each vfork(2), but it then has a child.
+        pids = self.programs(self.owner)
+        return len(pids) == 1 and is_uninterruptible(pids[0]) and not children_of(pids[0])
 
 
 def is_uninterruptible(pid: int) -> bool:
@@ -129,8 +134,7 @@ def scene(cluster: Cluster, tmp_path: Path) -> Iterator[Scene]:
 def test_a_process_that_cannot_be_frozen_is_terminated_when_it_wakes(scene: Scene) -> None:
     scene.start()
     owner = scene.owner
-    with scene.blocked_in_the_kernel():
-        (blocked,) = filter(is_uninterruptible, scene.programs(owner))
+    with scene.blocked_in_the_kernel() as blocked:
         owner.mute()
         eventually(lambda: has_pending_kill(blocked), "the monitor has given up freezing the process")
     owner.heal()
@@ -182,6 +186,8 @@ def test_a_watchdog_is_fed_during_a_suspension_and_fires_if_it_fails(scene: Scen
     scene.cluster.reset()
 
     scene.wait_history("node.down", owner.name)
+    # The node reports its outage only after it has been admitted.
+    eventually(lambda: "self-fenced" in scene.cluster.command("explain", owner.name), "the cause is known")
     explained = scene.cluster.command("explain", owner.name)
     assert f"{owner.name} self-fenced" in explained and WRITER in explained, explained
     scene.wait_on_one_node()

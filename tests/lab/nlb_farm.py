@@ -79,7 +79,7 @@ class Farm:
         return {host["node"]: host["state"] for host in self.status(on)["hosts"]}
 
     def wait_converged(self, *names: str) -> None:
-        """Wait until each of these hosts reports that exactly these hosts have converged."""
+        """Wait until each of these hosts reports that exactly these hosts have converged, and their servers listen."""
         seen: dict[str, Any] = {}
 
         def converged() -> bool:
@@ -97,6 +97,17 @@ class Farm:
         except AssertionError:
             logs = "\n".join(node.tail() for node in self.lab.nodes)
             raise AssertionError(f"{names} do not converge: {seen}\n{logs}") from None
+        # A Generic Application is online as soon as its process exists.
+        eventually(lambda: not any(_server_is_starting(self.lab.named(name)) for name in names), "the servers listen")
+
+    def wait_applied(self, *names: str) -> None:
+        """Wait until these hosts use the current parameters. Until then they report their previous convergence."""
+        nodes = [self.lab.named(name) for name in names]
+        self.cluster.wait_caught_up(*nodes)
+        eventually(
+            lambda: all("are in use" in self.nlb_output("reload", self._name, on=node) for node in nodes),
+            "the hosts use the current parameters",
+        )
 
     def clients(self, what: str, *numbers: float, address: str = VIP) -> Any:
         """Run the load generator and return its parsed output."""
@@ -171,6 +182,11 @@ class Farm:
                 answers += json.loads(process.communicate(timeout=120)[0])
             finally:
                 process.kill()
+
+
+def _server_is_starting(node: Node) -> bool:
+    runs = any(str(SERVER) in one.argv for one in node.processes())
+    return runs and not node.run("ss", "-Hltn", "sport = 80").stdout
 
 
 class Downloads:

@@ -21,7 +21,11 @@ def test_each_release_works_with_the_other_as_disk_owner(directory: Path) -> Non
         cluster.command("group", "OLD-OWNER", "/create", on=new)
         assert cluster.query("/quorum", on=new)["seen_by"] == {"NODE1": None, "NODE2": ""}
 
-        replace_release(cluster, old, old.release)
+        old.stop_service()
+        old.wait_service_exit()
+        # If the old node started at once, it could take the free disk again.
+        eventually(lambda: cluster.coordinator(new) == new.name, "the new node owns the disk")
+        old.start_service()
         cluster.wait_all_up()
         assert cluster.coordinator(old) == new.name
         cluster.command("group", "NEW-OWNER", "/create", on=old)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -32,6 +32,7 @@ class Scripted(FakeAccess):
     def __init__(self) -> None:
         self.answers: list[Report | None] = []
         self.requests: list[RequestId | None] = []
+        self.after_last_answer: Callable[[], None] = lambda: None
         super().__init__()
 
     def execute(
@@ -39,6 +40,8 @@ class Scripted(FakeAccess):
     ) -> Report | None:
         self.requests.append(request)
         answer = self.answers.pop(0) if self.answers else None
+        if not self.answers:
+            self.after_last_answer()
         return answer or super().execute(update, request=request, timeout_ms=timeout_ms, author=author)  # type: ignore[arg-type]
 
 
@@ -87,11 +90,10 @@ def test_change_is_retried_with_the_same_request_id(client: Client, access: Scri
     ],
 )
 def test_unknown_attempt_makes_the_outcome_unknown(
-    client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch, answers: list[Report], outcome: Outcome
+    client: Client, access: Scripted, answers: list[Report], outcome: Outcome
 ) -> None:
     """Only a definite reply from the cluster overrides an unknown attempt."""
-    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.3)
-    access.answers = [*answers, *[NO_QUORUM] * 10_000]
+    access.answers, access.after_last_answer = [*answers, NO_QUORUM], client._stop_asked.set
     client.write(GROUP)
     assert outcome is last(client).outcome
     assert [] == client.unexpected
@@ -104,8 +106,7 @@ def test_a_read_is_never_unknown(client: Client, access: Scripted, monkeypatch: 
     assert Outcome.FAILED is last(client).outcome
 
 
-def test_unexpected_replies_are_recorded(client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.1)
+def test_unexpected_replies_are_recorded(client: Client, access: Scripted) -> None:
     access.answers = [reports.group_not_found("X")]
     client.write(GROUP)
     assert "group-not-found" in client.unexpected[0]

@@ -31,7 +31,7 @@ def test_remote_access_to_keys_needs_a_valid_certificate_and_quorum(cluster, tmp
     for args in ((f"/backup:{tmp_path}/remote.zip",), ("admincert", "other", f"/folder:{tmp_path}/other")):
         assert "by a node that has quorum" in remotely(tmp_path / "new", *args)
     cluster.command(f"/backup:{tmp_path}/local.zip", on=node)
-    assert "audit.backup" in node.log.read_text()
+    eventually(lambda: "audit.backup" in node.log.read_text(), "the service log records the backup")
     node.heal()
     eventually(
         lambda: "UTC: A backup with all keys" in cluster.command("events", "/limit:30"),

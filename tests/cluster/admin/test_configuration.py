@@ -24,6 +24,7 @@ def test_deleted_groups_are_restored_from_an_export(cluster: Cluster) -> None:
             del left[name]
     cluster.command("group", GROUP, "/delete", on=first)
     assert cluster.group(on=first) is None
+    cluster.wait_caught_up()
 
     cluster.command(f"/apply:{file}", "/yes", "/reason:CHG-17", on=second)
     cluster.owner(on=first)

@@ -244,7 +244,7 @@ def lose_quorum(lab, page):
     lab[2].crash()
     expect_text(page, "NODE3 has no quorum", "header")
     expect(page.locator("main .page-title")).not_to_contain_text("Online")
-    assert fetch(lab) == ""
+    eventually(lambda: fetch(lab) == "", "the monitor has stopped the web service")
     page.set_viewport_size(browser.PHONE)
     press(page, "Menu")
     open_page(page, "Overview")

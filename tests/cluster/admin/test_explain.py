@@ -9,7 +9,7 @@ import shlex
 import signal
 import time
 import zipfile
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 from xml.etree import ElementTree
@@ -19,6 +19,7 @@ import pytest
 from clussvc.model.service_log.lines import stamp
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import eventually
+from tests.cluster.timing import long_lease
 from tests.waiting import wait_until
 
 SCRIPT = "def is_alive(resource): return True\nlooks_alive = is_alive\n"
@@ -44,9 +45,10 @@ def service(cluster, name, kind, *values):
 )
 def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster, fault, truth):
     first, second, _ = cluster.lab.nodes
-    then = stamp(time.time_ns() // 1_000_000)
-    getattr(first, fault)()
-    cluster.wait_group(second.name, on=second)
+    with long_lease(cluster) if fault == "kill_service" else nullcontext():
+        then = stamp(time.time_ns() // 1_000_000)
+        getattr(first, fault)()
+        cluster.wait_group(second.name, on=second)
     reported = cluster.command("explain", "WEB", "/last", on=second)
     assert "Node NODE1 went down" in reported and "moved from NODE1 to NODE2" in reported, reported
     assert "Resource WEB IP is online on NODE2" in reported, reported
@@ -160,6 +162,7 @@ def test_explain_covers_placement_failback_and_overall_health(cluster):
         cluster.command("group", "MAIL", "/setowners:NODE1,NODE2")
         cluster.command("group", "MAIL", "/online:NODE1", "/wait:60")
         cluster.command("group", "MAIL", "/moveto:NODE2", "/reason:CHG-18", "/wait:60")
+        cluster.wait_caught_up()
         assert "/run/app.py cannot be read" in cluster.command("explain", "MAIL", "/node:NODE3")
         assert "NODE1 can take it" in cluster.command("explain", "MAIL", "/node:NODE1")
         reported = cluster.command("explain", "MAIL")

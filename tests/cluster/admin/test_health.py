@@ -15,9 +15,10 @@ def test_status_names_the_cause_and_knows_what_it_cannot_know(cluster):
     with subprocess.Popen(second.enter(sys.executable, "-c", SQUATTER), **pipes) as squatter:
         squatter.stdout.readline()
         assert "port 80 is taken on NODE2 by python" in cluster.command("explain", GROUP, "/node:NODE2")
-        cluster.command("node", "NODE3", "/pause")
+        # Pause both before the move, or the group could fail over to one of them.
+        for name in ("NODE1", "NODE3"):
+            cluster.command("node", name, "/pause")
         run_cli(first.socket, ("group", GROUP, "/moveto:NODE2", "/wait:0"))
-        cluster.command("node", "NODE1", "/pause")
         eventually(
             lambda: "failed to start 4 times on NODE2" in cluster.command("explain", GROUP, on=third), "it fails"
         )

@@ -7,6 +7,7 @@ from dataclasses import replace
 from clussvc.setup.backup import pack_backup, read_backup
 from cluster_cli.lab.cluster import GROUP, WORKER, run_cli
 from cluster_cli.lab.lab import eventually
+from tests.cluster.timing import long_lease, restore_timing
 from tests.waiting import ahead_of_other_tests
 
 
@@ -92,12 +93,14 @@ def test_key_rotation_disturbs_no_node_or_resource(cluster):
         assert "The keys were rotated on NODE1, NODE2, NODE3" in cluster.command(
             "/rotatekeys", "/reason:CHG-9", on=node
         )
+    cluster.wait_caught_up()
     assert cluster.command("events", "/limit:20").count("CHG-9") == 3
     assert cluster.process(first, WORKER) == worker
     assert "node.down" not in second.log.read_text()[known:]
 
-    first.kill_service()
-    eventually(lambda: "service on NODE1 exited" in second.log.read_text()[known:], "the last will is accepted")
+    with long_lease(cluster):
+        first.kill_service()
+        eventually(lambda: "service on NODE1 exited" in second.log.read_text()[known:], "the last will is accepted")
     refused = run_cli(second.socket, ["/rotatekeys", "/whatif"])
     assert "5037" in refused.stderr and "NODE1: it " in refused.stderr
 
@@ -120,3 +123,4 @@ def test_an_in_place_restart_keeps_resources_running(cluster):
     refused = run_cli(cluster.lab[2].socket, ["node", "NODE1", "/restart"])
     first.config.write_text(text)
     assert "could not be started again" in refused.stderr and "/drain" in refused.stderr
+    restore_timing(cluster)

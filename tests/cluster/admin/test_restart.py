@@ -116,7 +116,8 @@ def test_the_whole_cluster_stops_cleanly_and_starts_as_it_was(directory):
         return completed.stdout + completed.stderr
 
     def no_service():
-        return all("does not answer" in sh("cluster node", each, code=None) for each in lab.nodes)
+        # A service stops answering some time before it exits, and its successor cannot start until then.
+        return not any(each.processes() for each in lab.nodes)
 
     with Lab(directory=directory, nodes=3) as lab:
         install(lab)

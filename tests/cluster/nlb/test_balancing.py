@@ -89,6 +89,9 @@ def test_every_line_of_an_nlb_exe_script_succeeds(farm: Farm, capsys: pytest.Cap
     farm.wait_converged(*HOSTS)
     for line in Path(__file__).with_name("old_nlb_script.txt").read_text().replace("VIP", VIP).splitlines():
         args, _, expected = line.partition(" | ")
+        if args.startswith("queryport"):
+            # It shows the state of the host process, which receives a change after the command has returned.
+            farm.wait_applied("NODE2")
         code = nlb_main.execute(tuple(args.split()), json=False, socket_path=str(farm.lab[2].socket))
         output = "".join(capsys.readouterr())
         wrong += [f"{line}\n{output}"] if code or expected not in output else []
@@ -109,9 +112,10 @@ def test_clients_are_spread_by_weight(farm: Farm) -> None:
 def test_a_host_drains_for_maintenance(farm: Farm) -> None:
     """Its downloads continue while new clients go to other hosts. It then stops without having interrupted any."""
     downloads = farm.drip(30, 80)
-    farm.nlb("drainstop", f"{VIP}:NODE2")
-    eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE3"}, "new clients avoid NODE2")
-    assert "draining" == farm.states(farm.lab[2])["NODE2"]
+    with farm.idle_connections(30):  # They keep the host draining even if the downloads end first.
+        farm.nlb("drainstop", f"{VIP}:NODE2")
+        eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE3"}, "new clients avoid NODE2")
+        assert "draining" == farm.states(farm.lab[2])["NODE2"]
     assert set(HOSTS) == set(downloads.complete())
     eventually(lambda: farm.states(farm.lab[2])["NODE2"] == "stopped", "NODE2 stops when it has been drained")
     eventually(lambda: farm.states(farm.lab[1])["NODE2"] == "stopped", "others know that it has stopped")
@@ -228,6 +232,7 @@ def test_a_rule_drains_on_a_host_where_its_probe_fails(farm: Farm) -> None:
 def test_a_killed_host_is_replaced_by_the_others(farm: Farm) -> None:
     """The other hosts take over its clients, and it converges again when it is brought back online."""
     farm.cluster.command("res", f"{FARM}", "/prop", "RestartAction=0")
+    farm.cluster.wait_caught_up()
     os.kill(farm.host_process(farm.lab[3]), signal.SIGKILL)
     eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the other hosts serve all clients")
     farm.cluster.command("res", f"{FARM}", "/prop", "RestartAction=2")

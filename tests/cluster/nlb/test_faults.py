@@ -27,12 +27,12 @@ DROP_HEARTBEATS: Final = (
 DROP_CLIENTS: Final = f"add rule bridge lossy pass ip daddr {VIP} drop"
 CLIENTS: Final = 60
 COUNT_ANSWERS: Final = f"""
-import json, select, socket
+import json, select, socket, sys
 clients = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(30)]
 answers = {{client: [] for client in clients}}
 for client in clients:
     client.sendto(b"?", ("{VIP}", 80))
-while ready := select.select(clients, [], [], 0.5)[0]:
+while ready := select.select(clients, [], [], 0.5 if all(answers.values()) else float(sys.argv[1]))[0]:
     for client in ready:
         answers[client].append(client.recv(64).decode())
 print(json.dumps(list(answers.values())))
@@ -53,9 +53,9 @@ def farm(formed: Farm) -> Farm:
     return formed
 
 
-def datagram_answers(farm: Farm) -> list[list[str]]:
-    """Return the hosts that answered each of 30 datagrams."""
-    args = farm.lab.enter_client(sys.executable, "-c", COUNT_ANSWERS)
+def datagram_answers(farm: Farm, timeout_s: float) -> list[list[str]]:
+    """Return the hosts that answered each of 30 datagrams. ``timeout_s`` limits the wait for a missing answer."""
+    args = farm.lab.enter_client(sys.executable, "-c", COUNT_ANSWERS, str(timeout_s))
     answers: list[list[str]] = json.loads(subprocess.run(args, capture_output=True, check=True, timeout=30).stdout)
     return answers
 
@@ -70,8 +70,8 @@ def set_mtu(farm: Farm, mtu: int) -> None:
 def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
     """No datagram is ever answered twice. The fault is recorded as an event, and the serving host diagnoses it."""
 
-    def served_by() -> set[str]:
-        answers = datagram_answers(farm)
+    def served_by(timeout_s: float = 0.5) -> set[str]:
+        answers = datagram_answers(farm, timeout_s)
         assert all(len(each) <= 1 for each in answers), answers
         return {each[0] if each else "nobody" for each in answers}
 
@@ -81,7 +81,7 @@ def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
             if len(hosts := served_by()) == 1 and hosts != {"nobody"}:
                 break
         (server,) = hosts
-        assert {server} == served_by() == set(farm.answers(60))
+        assert {server} == served_by(timeout_s=10) == set(farm.answers(60))
         # Until a client arrives, a host reports that it may be isolated. Rewording its warning is not a new event.
         eventually(lambda: "takes no traffic: " in farm.cluster.command("events"), "the event is recorded")
         eventually(lambda: "heartbeats between it" in farm.cluster.command("explain", FARM), "the cause is shown")
@@ -90,7 +90,8 @@ def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
         farm.lab.on_switch("nft", "delete table bridge lossy")
     farm.wait_converged(*HOSTS)
     assert set(HOSTS) == set(farm.answers())
-    assert "No problems were found" in farm.nlb("diagnose")
+    # The hosts clear their warnings through the log, after they have converged.
+    eventually(lambda: "No problems were found" in farm.nlb_output("diagnose", on=farm.lab[1]), "the farm is healthy")
     eventually(lambda: "no longer reports" in farm.cluster.command("events"), "the warning is cleared")
 
 

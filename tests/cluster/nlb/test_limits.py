@@ -84,11 +84,11 @@ def test_all_addresses_and_rules_with_960_buckets(farm: Farm) -> None:
         f"PortRules={','.join(rules)}",
         f"HostParameters={','.join(host_text(number) for number in (1, 2, 3))}",
     )
-    farm.wait_converged(*HOSTS)
-    eventually(lambda: len(shares(farm)) == RULES_MAX, "the rules are applied")
+    farm.wait_applied(*HOSTS)
     farm.wait_converged(*HOSTS)
 
     found = shares(farm)
+    assert RULES_MAX == len(found)
     for site, address in enumerate(SITES):
         expected = {name: 960 * (name == first_host(site)) if site % 3 == 0 else 320 for name in HOSTS}
         assert expected == found[f"{address} 80-80 TCP"], address
@@ -135,7 +135,8 @@ def test_addresses_and_their_rules_are_removed_in_one_change(farm: Farm) -> None
         f"PortRules={few[1]} 80 TCP Multiple,All 80 TCP Multiple None",
         f"HostParameters={','.join(f'NODE{number} priority={number}' for number in (1, 2, 3))}",
     )
-    eventually(lambda: len(shares(farm)) == 2, "the rules are removed")
+    farm.wait_applied(*HOSTS)
+    assert 2 == len(shares(farm))
     farm.wait_converged(*HOSTS)
     assert set(HOSTS) == set(farm.answers(60, address=few[0]))
     assert before == [farm.host_process(node) for node in farm.lab.nodes]

@@ -78,6 +78,7 @@ def flip(path: str, node: Node, *, share: float) -> None:
 def evict_and_rejoin(cluster: Cluster, node: Node) -> None:
     """Follow the steps of the error message exactly."""
     cluster.command("node", node.name, "/evict", on=cluster.lab[1])
+    cluster.wait_nodes({each.name: "Up" for each in cluster.lab.nodes if each is not node}, on=cluster.lab[1])
     cleaned = node.cluster("node", node.name, "/forcecleanup")
     assert cleaned.returncode == 0, cleaned.stderr
     assert not node.config.exists() and not (node.data / "log").exists()

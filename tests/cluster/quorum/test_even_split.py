@@ -31,7 +31,8 @@ def test_the_preferred_half_with_the_disk_owner_continues(cluster: Cluster) -> N
     cluster.command("group", "WEB", f"/moveto:{isolated[0].name}", "/wait:60", on=owner)
     cluster.lab.split(*isolated)
     here = {node.name: "Up" for node in (owner, peer)} | {node.name: "Down" for node in isolated}
-    cluster.wait_nodes(here, on=owner)
+    for node in (owner, peer):
+        cluster.wait_nodes(here, on=node)
     successor = cluster.owner(on=peer)
     assert successor in (owner, peer)
     for node in isolated:

@@ -95,6 +95,7 @@ def strip(cluster: Cluster) -> Iterator[PowerStrip]:
             *("/prop", "Timeout=15000", "/priv", f"plug={made.directory}", f"ip={node.name}"),
         )
     cluster.command("/prop", "FencingRequired=1")
+    cluster.wait_caught_up()
     yield made
     made.close()
     up = next(node for node in cluster.lab.nodes if node.service() is not None)

@@ -10,6 +10,7 @@ import pytest
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.conftest import three_nodes
+from tests.cluster.timing import change_quorum
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +42,7 @@ def test_a_node_that_lost_its_journal_waits_for_a_renewed_log(cluster: Cluster) 
     eventually(lambda: "/renewlog" in third.cluster("node").stderr, "the node suggests /renewlog")
     assert cluster.node_states(first)["NODE3"] == "Down"
     worker = cluster.process(first, WORKER)
-    cluster.command("/quorum", "/renewlog", on=second)
+    change_quorum(second, "/quorum", "/renewlog").check_returncode()
     cluster.wait_all_up()
     assert "MEANWHILE" in group_names(cluster, third)
     assert cluster.process(first, WORKER) == worker, "the application was restarted"
@@ -60,7 +61,6 @@ def test_forced_quorum_uses_the_newest_log_of_the_listed_nodes(cluster: Cluster)
     cluster.command("group", "LATE", "/create", on=first)
     eventually(lambda: "LATE" in group_names(cluster, third), "NODE3 has the newest group")
     third.crash()
-    gone = cluster.group(on=first)
     first.crash()
 
     for node in (second, third):
@@ -76,8 +76,7 @@ def test_forced_quorum_uses_the_newest_log_of_the_listed_nodes(cluster: Cluster)
     quorum = cluster.query("/quorum", on=second)
     assert (quorum["type"], quorum["voters"]) == ("Majority Node Set", ["NODE2", "NODE3"])
     # NODE1 might be using a slower timing profile, so its group is not started elsewhere until that has elapsed.
-    eventually(lambda: cluster.group(on=third) != gone, "NODE1 is declared down")
-    assert cluster.owner(on=third) is not first
+    eventually(lambda: cluster.owner(on=third) is not first, "the group runs on another node", timeout_s=60)
     assert "LATE" in group_names(cluster, second)
     cluster.command("group", "GOES ON", "/create", on=second)
 

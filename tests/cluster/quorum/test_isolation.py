@@ -69,7 +69,8 @@ def test_a_node_without_quorum_refuses_commands(cluster: Cluster) -> None:
 def test_without_a_majority_everything_stops_until_two_nodes_reconnect(cluster: Cluster) -> None:
     """While all three nodes are isolated, none may run the group."""
     first, second, third = cluster.lab.nodes
-    for node in (first, second, third):
+    # The owner goes last, so that the other two never form a majority without it.
+    for node in (third, second, first):
         node.mute()
     eventually(lambda: not cluster.group_footprint(first), "the owner stops its resources")
     for node in (first, second, third):

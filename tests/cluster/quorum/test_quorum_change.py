@@ -12,6 +12,7 @@ from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, decode_supe
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.conftest import three_nodes
+from tests.cluster.timing import change_quorum
 from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 
@@ -141,7 +142,7 @@ def test_refused_quorum_changes_name_the_remedy(cluster: Cluster, tmp_path: Path
     first = cluster.lab[1]
     present = cluster.query("/quorum", on=first)
     assert present["type"] == "Physical Disk"
-    refused = first.cluster("/quorum:local")
+    refused = change_quorum(first, "/quorum:local")
     assert "evict NODE2, NODE3 first" in refused.stdout + refused.stderr
     occupied = tmp_path / "data"
     occupied.write_bytes(b"mail" * 4096 + bytes(DISK_BYTES_MIN))

@@ -233,6 +233,7 @@ def test_the_disk_lease_is_changed_online(cluster: Cluster) -> None:
     worker = cluster.process(first, WORKER)
     assert (1120, False) == disk_lease(cluster)
     cluster.command("/quorum", "/hold:2500", on=second)
+    cluster.wait_caught_up()
     assert (2500, True) == disk_lease(cluster)
     refused = first.cluster("/quorum", "/hold:50")
     assert refused.returncode != 0
@@ -269,6 +270,7 @@ def test_a_node_started_with_fixquorum_is_read_only_and_not_a_member(cluster: Cl
     first, second = cluster.lab.nodes
     second.stop_service()
     second.wait_service_exit()
+    cluster.wait_nodes({first.name: "Up", second.name: "Down"}, on=first)
     second.start_service("/fixquorum")
     eventually(lambda: cluster.query("group", on=second) is not None, "the node responds")
     assert "WEB" in {group["name"] for group in cluster.query("group", on=second)}

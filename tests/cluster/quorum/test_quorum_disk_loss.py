@@ -16,6 +16,7 @@ from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
+from tests.cluster.timing import change_quorum
 
 
 @pytest.fixture(scope="module")
@@ -61,7 +62,7 @@ def test_a_standby_without_the_disk_is_reported_everywhere(formed: Cluster, disk
     first, second = formed.lab.nodes
     shell(second, f"mount -t tmpfs none {disk.parent}")
 
-    assert "NODE2 cannot use the new quorum disk" in output(first, "/quorum:disk", f"/path:{disk}")
+    assert "NODE2 cannot use the new quorum disk" in change_quorum(first, "/quorum:disk", f"/path:{disk}").stderr
 
     eventually(lambda: "NODE2 cannot use the quorum disk" in output(first, "events"), "there is an event")
     assert f"Seen by NODE1 reached Seen by NODE2 quorum disk {disk} does not respond" in output(first, "/quorum")
@@ -149,7 +150,7 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     first.start_service("/forcequorum:NODE1")
     eventually(lambda: formed.is_active_member(first), "NODE1 continues alone")
     formed.command("node", "NODE2", "/confirmdown", on=first)
-    formed.command("/quorum:disk", f"/path:{new}", on=first)
+    change_quorum(first, "/quorum:disk", f"/path:{new}").check_returncode()
     second.start_service()
     formed.wait_all_up()
     both = "Seen by NODE1 reached Seen by NODE2 reached"

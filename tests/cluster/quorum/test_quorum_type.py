@@ -12,6 +12,7 @@ import pytest
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, children_of, eventually
 from tests.adapters.quorum.type_site import install_locked_file, install_marker_file
+from tests.cluster.timing import change_quorum
 
 TYPE_PROCESS = "clussvc.service.quorum_type_main"
 
@@ -136,7 +137,7 @@ def test_the_quorum_is_changed_online_and_back(cluster: Cluster, file: Path) -> 
     first, second = cluster.lab.nodes
     owner = cluster.owner(on=first)
     worker = cluster.process(owner, WORKER)
-    cluster.command("/quorum:majority", on=first)
+    change_quorum(first, "/quorum:majority").check_returncode()
     eventually(
         lambda: cluster.is_active_member(first) and cluster.is_active_member(second),
         "both nodes use the majority quorum",
@@ -145,6 +146,7 @@ def test_the_quorum_is_changed_online_and_back(cluster: Cluster, file: Path) -> 
     change = ["/quorum:disk", f"/path:locked-file://{file}?SizeMB=64"]
     # Refused until every node uses the majority quorum.
     eventually(lambda: second.cluster(*change).returncode == 0, "the locked file is the quorum again")
+    cluster.wait_caught_up()
     assert cluster.query("/quorum", on=first)["type"] == "locked-file"
     owner_of(cluster)
     cluster.command("group", "BACK", "/create", on=first)
@@ -158,6 +160,7 @@ def test_a_resource_type_from_a_package_works_like_a_built_in_one(cluster: Clust
     mark = directory / "mark"
     cluster.command("restype", "Marker File", "/create", on=owner)
     cluster.command("group", "MARKS", "/create", on=owner)
+    cluster.wait_caught_up()
     cluster.command(*("res", "MARK", "/create", "/group:MARKS", "/type:marker file", "/priv", f"Path={mark}"), on=other)
     cluster.command("group", "MARKS", "/online", "/wait:30", on=other)
     assert mark.exists()

@@ -29,7 +29,7 @@ pytestmark = pytest.mark.skipif(NameServer.missing(), reason="needs the packages
 def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster) -> None:
     """Works over IPv4 and IPv6. On every node, the program sees the network name as its host name."""
     lab = cluster.lab
-    first, second, _ = lab.nodes
+    first, second, third = lab.nodes
     program = lab.directory / "named_server.py"
     program.write_text(SERVER)
     lab.client_ip("address replace fd77:77::100/64 dev eth0 nodad")
@@ -66,6 +66,7 @@ def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster)
         second.crash()
         eventually(lambda: asked("AAAA").startswith("FS1 on"), "the name leads to another node")
         print(f"a client that asks for the name was served again {time.monotonic() - start_s:.2f} s after the crash")
+        cluster.wait_caught_up(first, third)
         state = cluster.group("NAMED", on=first)
         assert state is not None and state.node != second.name
         served_by(state.node)

@@ -15,6 +15,7 @@ from clussvc.linux.storage.loop_devices import devices_of, writers_of
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.hiccups import stalled_network
 from cluster_cli.lab.lab import NETWORK, Node, eventually
+from tests.cluster.timing import restore_timing
 from tests.lab.commit_client import PROGRAMS, CommitClient, allow_client, run_query
 
 pytestmark = pytest.mark.skipif(
@@ -69,14 +70,10 @@ def test_no_commit_is_lost(cluster: Cluster, owner: Node) -> None:
 @pytest.fixture
 def _long_budget(cluster: Cluster) -> Iterator[None]:
     """Use a timing profile whose release budget lets a busy machine freeze a file system."""
-
-    def switch(profile: str) -> None:
-        cluster.command("/prop", f"TimingProfile={profile}")
-        eventually(lambda: all(profile in cluster.command("/prop", on=each) for each in cluster.lab.nodes), profile)
-
-    switch("wan")
+    cluster.command("/prop", "TimingProfile=wan")
+    cluster.wait_caught_up()
     yield
-    switch("loopback")
+    restore_timing(cluster)
     cluster.wait_all_up()
 
 

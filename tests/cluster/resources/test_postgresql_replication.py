@@ -149,6 +149,7 @@ def test_settings_are_applied_to_replicas_before_the_primary(database):
     assert "Lowering max_connections needs a restart of the primary" in lowered
     wait_for_result(database, database.lab.nodes, "show work_mem", "8MB")
     wait_for_status(database, "a switchover cannot lower max_connections")
+    database.cluster.wait_caught_up()
     problems = database.cluster.query("/health", on=primary)["problems"]
     (step,) = (each["next_step"] for each in problems if "cannot lower" in each["cause"])
     database.command(*shlex.split(step.partition(": cluster ")[2]), "/wait:60")
@@ -272,6 +273,7 @@ def test_stalled_replicas_degrade_the_health_and_lose_their_readers(database):
         assert re.search("WARN.*Out of sync with SQL Leader.*No replica is left", events())
         wait_until(lambda: events().count("It cannot be promoted until") == 2, "the history has both causes")
     database.settle()
+    database.cluster.wait_caught_up()
     assert "no-sync-replica" not in problems(database, other)[1]
     database.command("group", "SQL Read", "/offline", "/wait:60")
     database.command("/priv", "MetricsPort=0")

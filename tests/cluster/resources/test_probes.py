@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.cluster import Cluster, run_cli
-from cluster_cli.lab.lab import Node
+from cluster_cli.lab.lab import Node, eventually
 
 SCRIPT = """
 import os
@@ -83,6 +83,7 @@ def test_starting_a_service_active_on_another_node_is_refused_and_names_the_node
     with group(cluster, resources):
         shell(second, f"mkdir -p /run/old; mount -o loop {disk} /run/old; ip address add {ADDRESS}/32 dev lo")
         shell(second, "cd /run; touch probed.state probed.service probed.flag; sleep 987 >&- 2>&- & echo $! >old.pid")
+        eventually(lambda: cluster.process(second, Path("987")), "the background shell has started the program")
 
         report = run(cluster, "validate", "OLD")
         assert report.returncode != 0
@@ -108,6 +109,7 @@ def test_starting_a_service_active_on_another_node_is_refused_and_names_the_node
 
         # Services that the cluster can stop do not prevent the group from starting on that node.
         shell(second, f"umount /run/old; ip address delete {ADDRESS}/32 dev lo; kill $(cat /run/old.pid)")
+        eventually(lambda: not cluster.process(second, Path("987")), "the program has exited")
         started = run(cluster, "group", "OLD", "/online:NODE2", "/wait:60")
         assert (started.returncode, "The cluster stops it first" in started.stderr) == (0, True), started
 

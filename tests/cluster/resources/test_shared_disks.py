@@ -99,6 +99,7 @@ def test_the_disk_follows_when_its_node_is_killed(data: Data) -> None:
     acknowledged = data.acknowledged()
     data.wait_for_more()
 
+    cluster.wait_caught_up(*cluster.lab.nodes[1:])
     owner = cluster.group("DATA", on=second)
     assert owner is not None and owner.node != first.name
     lines = data.lines(cluster.lab.named(owner.node))

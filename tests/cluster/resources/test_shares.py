@@ -83,7 +83,7 @@ class Reader:
 
 
 class Mounted(threading.Thread):
-    """Thread that records when a disk is mounted on a machine."""
+    """Thread that waits until a disk is mounted on a machine, and records the last time that it was not."""
 
     def __init__(self, node: Node, point: Path) -> None:
         super().__init__(daemon=True)
@@ -93,11 +93,13 @@ class Mounted(threading.Thread):
         self.start()
 
     def run(self) -> None:
-        deadline_s = time.monotonic() + 60
-        while time.monotonic() < deadline_s:
+        absent_s = time.monotonic()
+        deadline_s = absent_s + 60
+        while (polled_s := time.monotonic()) < deadline_s:
             if self._point in self._node.run("cat", "/proc/self/mountinfo").stdout:
-                self.at_s = time.monotonic()
+                self.at_s = absent_s
                 return
+            absent_s = polled_s
             time.sleep(0.02)
 
 
@@ -148,9 +150,9 @@ def test_an_smb_client_follows_the_group(cluster: Cluster, point: Path) -> None:
 
         # NODE1 precedes NODE2 in the preferred owners, so the group moves further down the list.
         mounted = Mounted(third, point)
-        killed_s = time.monotonic()
         second.crash()
-        outage_s, served_s = reader.outage_s(killed_s)
+        outage_s, served_s = reader.outage_s(time.monotonic())
+        mounted.join()
         after_mount_s = served_s - mounted.at_s
         print(
             f"machine lost: {outage_s:.2f} s without the share, {after_mount_s:.2f} s of it after the disk was mounted"
