@@ -48,6 +48,19 @@ def test_a_node_that_does_not_answer_shows_the_last_known_state(page):
     expect(page.locator(".headline")).to_have_class(re.compile("good"))
 
 
+def test_an_answer_that_arrives_after_the_warning_is_still_shown(page):
+    """A busy node would otherwise compute every report in vain. Only the first poll is ever answered here."""
+    polls = []
+    page.route("**/ask", lambda route: polls.append(route) if "watch" in route.request.post_data else route.continue_())
+    page.get_by_label("Find a group").fill("nothing")
+    expect_text(page, "This node does not answer", "header")
+
+    next(each for each in polls if "nothing" in each.request.post_data).continue_()
+
+    expect_text(page, 'No group\'s name contains "nothing"')
+    page.unroute_all(behavior="ignoreErrors")
+
+
 def test_a_late_answer_does_not_replace_a_newer_one(page):
     shown = page.evaluate("""async () => {
         const { show } = await import("./widgets/layout.js");

@@ -3,7 +3,8 @@
 import { post } from "./api.js";
 import { sessionStarted } from "./session.js";
 
-const POLL_TIMEOUT_MS = 8_000;
+const OVERDUE_MS = 8_000; // The page then warns, but keeps waiting: a busy node would never finish a repeated poll.
+const POLL_TIMEOUT_MS = 30_000;
 const RETRY_MS = 1_000;
 const GAP_MS = 20;
 const RELOAD = "reload";
@@ -28,10 +29,21 @@ export const state = {
 };
 
 export async function watch(changed) {
+  const notify = () => {
+    try {
+      changed();
+    } catch (error) {
+      reportError(error); // A fault in one page must not end the updates.
+    }
+  };
   for (;;) {
     await sessionStarted();
     poll = new AbortController();
     const limit = setTimeout(() => poll.abort(), POLL_TIMEOUT_MS);
+    const overdue = setTimeout(() => {
+      state.error = "This node does not answer.";
+      notify();
+    }, OVERDUE_MS);
     try {
       const reply = await post({ watch: [...known, state.matching] }, { signal: poll.signal, repeat: false });
       Object.assign(state, reply, { updatedMs: Date.now(), error: "" });
@@ -42,12 +54,9 @@ export async function watch(changed) {
       state.error = error.message;
     } finally {
       clearTimeout(limit);
+      clearTimeout(overdue);
     }
-    try {
-      changed();
-    } catch (error) {
-      reportError(error); // A fault in one page must not end the updates.
-    }
+    notify();
     // Pausing for as long as the report took keeps a large, busy cluster from spending all its time on reports.
     await pause(state.error ? RETRY_MS : Math.min(state.cost_ms, RETRY_MS) + GAP_MS);
   }
