@@ -4,13 +4,13 @@
 
 from __future__ import annotations
 
-import socket
 import subprocess
 import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from tests.ports import free_port
 from tests.programs import usable
 
 SECRET: Final = "bm90IGEgc2VjcmV0IGF0IGFsbCwgb25seSBhIHRlc3Q="
@@ -48,7 +48,7 @@ class NameServer:
         """``enter`` is the command prefix that runs a program on the server's machine."""
         self.directory = directory
         self.address = address
-        self.port = port or _free_port(address)
+        self.port = port or free_port()
         self._enter = enter
         self._process: subprocess.Popen[bytes] | None = None
         directory.mkdir(parents=True, exist_ok=True)
@@ -102,8 +102,3 @@ class NameServer:
         args += ["-x", name] if kind == "PTR" and name[0].isdigit() else [name, kind]
         completed = subprocess.run([*(self._enter if enter is None else enter), *args], capture_output=True, text=True)
         return sorted(line for line in completed.stdout.splitlines() if not line.startswith(";"))
-
-
-def _free_port(address: str) -> int:
-    with socket.create_server((address, 0)) as trial:
-        return int(trial.getsockname()[1])
