@@ -22,6 +22,19 @@ def report(**fields):
     os.write(1, f"@{json.dumps(fields)}\n".encode())
 
 
+def rename(old, new):
+    """Rename a file. An NFS client repeats a rename whose reply was lost, and the next server then lacks the old name.
+
+    The file counts as acknowledged in that case, so it is reported as damaged unless the first rename has survived.
+    """
+    try:
+        os.rename(old, new)
+    except FileNotFoundError:
+        if not old.startswith("/run/nfs"):
+            raise
+        report(event="repeated", mount=old.split("/")[2], name=new)
+
+
 def copy_one(directory, number):
     """Write one file, and return its name and checksum. Every third file is renamed afterwards, as rsync does."""
     generator = random.Random(f"{directory}/{number}")
@@ -34,7 +47,7 @@ def copy_one(directory, number):
         for offset in range(0, len(data), CHUNK):
             file.write(data[offset : offset + CHUNK])
     if first != final:
-        os.rename(first, final)
+        rename(first, final)
     return name, hashlib.sha256(data).hexdigest()
 
 

@@ -109,6 +109,7 @@ def copy_through(cluster, mounts, faults):
                 current = owner(cluster, other)
         damaged = client.verify()
         print(f"acknowledged: {dict(client.count('acknowledged'))}; failed: {dict(client.count('error'))}")
+        print(f"repeated renames: {dict(client.count('repeated'))}")
         return damaged, client.events("error")
 
 
