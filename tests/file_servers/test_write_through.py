@@ -25,7 +25,7 @@ OPERATIONS = {
 """Commands of smbclient, each with a shell command that succeeds if its effect is there."""
 
 
-def lost_operations(site, file_system, **values):  # noqa: F811
+def lost_operations(site, file_system, directory=".", option="loop", **values):  # noqa: F811
     """Crash right after each operation, because the next one could commit it. Return those whose effect is gone."""
     image, point = site.disk / "image", site.disk / "data"
     files = {"full": site.disk / "full", "empty": site.disk / "empty"}
@@ -34,26 +34,27 @@ def lost_operations(site, file_system, **values):  # noqa: F811
     site.run("truncate", "-s", "320M", image)
     site.run(f"mkfs.{file_system}", "-q", image)
     # The journal must not be committed by a timer.
-    options = ("-o", "loop,commit=600" if file_system == "ext4" else "loop", image)
-    samba, lost = Samba(site), set()
+    options = ("-o", f"{option},commit=600" if file_system == "ext4" else option, image)
+    samba, here, lost = Samba(site), point / directory, set()
     for name, (command, effect) in OPERATIONS.items():
         with mounted(site, point, *options):
             prepare = "rm -rf new old folder; mkdir -m 777 folder; echo text > old; chmod 666 old; sync -f ."
-            site.run("sh", "-ec", f"cd {point}; {prepare}")
+            site.run("sh", "-ec", f"umask 0; mkdir -p {here}; cd {here}; {prepare}")
             share = samba.share("data", Path="data", **values)
-            assert "NT_STATUS" not in samba.client("data", command.format(**files))
+            assert "NT_STATUS" not in samba.client("data", command.format(**files), "--directory", directory)
             crash(site, point)
             site.kill(share)
         with mounted(site, point, *options):
-            if "kept" not in site.run("sh", "-c", f"cd {point}; {effect.format(**files)} && echo kept", check=False):
+            if "kept" not in site.run("sh", "-c", f"cd {here}; {effect.format(**files)} && echo kept", check=False):
                 lost.add(name)
     return lost
 
 
 @pytest.mark.parametrize("file_system", ["ext4", "xfs"])
 @pytest.mark.parametrize("features", [{}, {"WindowsAcls": 1, "MacClients": 1, "ShadowCopies": 1}], ids=["plain", "all"])
-def test_acknowledged_operations_survive_a_crash_by_default(site, file_system, features):  # noqa: F811
-    assert set() == lost_operations(site, file_system, **features)
+@pytest.mark.parametrize("directory", [".", "a/b"], ids=["top", "subdirectory"])
+def test_acknowledged_operations_survive_a_crash_by_default(site, file_system, features, directory):  # noqa: F811
+    assert set() == lost_operations(site, file_system, directory, **features)
 
 
 @pytest.mark.parametrize(("option", "kept"), [("commit=600", False), ("commit=600,sync", True)])
@@ -69,6 +70,13 @@ def test_a_changed_acl_survives_only_with_the_mount_option_sync(site, option, ke
         site.kill(share)
     with mounted(site, point, "-o", "loop", image):
         assert kept == ("security.NTACL" in site.run("getfattr", "-m", "-", point / "old"))
+
+
+@pytest.mark.parametrize("file_system", ["ext4", "xfs"])
+def test_the_mount_option_dirsync_needs_no_help_from_samba(site, file_system):  # noqa: F811
+    lost = lost_operations(site, file_system, "a/b", "loop,dirsync", WriteThrough=0)
+
+    assert lost.isdisjoint({"mkdir", "rename", "delete", "rmdir"}), lost
 
 
 def test_they_are_lost_without_write_through(site):  # noqa: F811

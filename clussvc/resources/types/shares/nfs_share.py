@@ -38,9 +38,10 @@ from clussvc.resources.type_info import ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares import preload
 from clussvc.resources.types.shares.domain.member import repair_namespaces, require_visible
 from clussvc.resources.types.shares.domain.tools import Tools
-from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, preload, version3
+from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, version3
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import nfs_responds, server_name
 from clussvc.resources.types.shares.nfs.export_ids import Export, ExportIds

@@ -12,7 +12,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.shares.nfs import preload, rpc
+from clussvc.resources.types.shares import preload
+from clussvc.resources.types.shares.nfs import rpc
 from clussvc.resources.types.shares.nfs.properties import ServerProperties
 
 MODULE: Final = "clussvc.resources.types.shares.nfs.rpc_services_main"

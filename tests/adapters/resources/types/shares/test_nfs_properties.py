@@ -5,7 +5,8 @@ import struct
 import pytest
 
 from clussvc.admin.list_values import items_of
-from clussvc.resources.types.shares.nfs import client_names, preload, rpc, version3
+from clussvc.resources.types.shares import preload
+from clussvc.resources.types.shares.nfs import client_names, rpc, version3
 from clussvc.resources.types.shares.nfs.access import Level, from_exports
 from clussvc.resources.types.shares.nfs.client_names import Answer, ClientNames
 from clussvc.resources.types.shares.nfs.kerberos import service_realms

@@ -1,4 +1,4 @@
-"""The compiled libraries that are preloaded into Ganesha. Their sources are in ``clussvc/native``."""
+"""The compiled libraries that are preloaded into Ganesha and smbd. Their sources are in ``clussvc/native``."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import Final
 
 DURABLE_METADATA: Final = "clussvc.native._durable_metadata"
 RPCBIND_REDIRECT: Final = "clussvc.native._rpcbind_redirect"
+SYNCOPS_DIRECTORY: Final = "clussvc.native._syncops_directory"
 
 
 def missing_libraries(names: Sequence[str]) -> list[str]:
