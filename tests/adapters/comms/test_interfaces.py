@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import itertools
 import os
 import subprocess
@@ -18,14 +19,15 @@ from clussvc.model.ids import NodeId
 from tests.waiting import wait_until
 
 TIMEOUT_S = 10.0
-NAME = f"w{os.getpid() % 100_000}"
+CLONE_NEWNET = 0x40000000
+NAME = "watched"
 ADDRESS = "192.0.2.77"
 ADDRESS6 = "2001:db8:77::7"
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="making interfaces needs root")
 
 
-def ip(*words: str, check: bool = True) -> None:
-    subprocess.run(["ip", *words], check=check, capture_output=True, timeout=TIMEOUT_S)
+def ip(*words: str) -> None:
+    subprocess.run(["ip", *words], check=True, capture_output=True, timeout=TIMEOUT_S)
 
 
 class Watched:
@@ -48,16 +50,22 @@ class Watched:
 
 @pytest.fixture
 def interface() -> Iterator[str]:
-    """One end of a veth pair, with an address of each family. Both ends are up."""
-    ip("link", "add", NAME, "type", "veth", "peer", "name", f"{NAME}p")
-    try:
-        ip("address", "add", f"{ADDRESS}/25", "dev", NAME)
-        ip("address", "add", f"{ADDRESS6}/71", "dev", NAME, "nodad")
-        ip("link", "set", NAME, "up")
-        ip("link", "set", f"{NAME}p", "up")
-        yield NAME
-    finally:
-        ip("link", "del", NAME, check=False)
+    """One end of a veth pair, with an address of each family. Both ends are up.
+
+    The pair is in a new network namespace, which the test's thread enters. Its threads and programs inherit it.
+    """
+    libc = ctypes.CDLL(None)
+    with open("/proc/thread-self/ns/net") as home:
+        assert libc.unshare(CLONE_NEWNET) == 0
+        try:
+            ip("link", "add", NAME, "type", "veth", "peer", "name", f"{NAME}p")
+            ip("address", "add", f"{ADDRESS}/25", "dev", NAME)
+            ip("address", "add", f"{ADDRESS6}/71", "dev", NAME, "nodad")
+            for each in ("lo", NAME, f"{NAME}p"):
+                ip("link", "set", each, "up")
+            yield NAME
+        finally:
+            assert libc.setns(home.fileno(), CLONE_NEWNET) == 0
 
 
 @needs_root
