@@ -5,12 +5,11 @@ from __future__ import annotations
 from clussvc.core.context import NodeContext
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
-from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.format_versions import allowed_at_level, level_of
 from clussvc.global_update.updates import ConfirmNodeDown, MoveGroup, SetLevel, SetQuorum, Update
 from clussvc.membership.regroup import level_blocker
 from clussvc.model import reports
 from clussvc.model.config import Config
-from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.reports import Report
 from clussvc.quorum.switch import log_switch_blocker
 
@@ -64,7 +63,7 @@ class CommandChecks:
     def _exceeds_level(self, config: Config, update: Update) -> Report | None:
         """Refuse an update that some node could not read, or a functional level that some node does not support."""
         if not allowed_at_level(config, update):
-            return reports.needs_level(LEVEL_MAX, config.level)
+            return reports.needs_level(level_of(update), config.level)
         if not isinstance(update, SetLevel):
             return None
         context = self._context

@@ -12,6 +12,7 @@ data.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Mapping
 from dataclasses import MISSING, Field, fields
 from functools import cache
@@ -191,11 +192,16 @@ def author_at_level(config: Config | None, author: Author) -> Author:
     return author if FORMAT_OF_LEVEL[min(level, len(FORMAT_OF_LEVEL) - 1)] >= AUTHOR_FORMAT else NOBODY
 
 
+def level_of(update: Update) -> int:
+    """Return the lowest functional level that allows the update."""
+    return bisect_left(FORMAT_OF_LEVEL, format_of(update))
+
+
 def allowed_at_level(config: Config | None, update: Update) -> bool:
     """Return whether the functional level allows the update. CreateCluster and SetLevel set their own level."""
     if config is None or isinstance(update, SetLevel):
         return True
-    return format_of(update) <= FORMAT_OF_LEVEL[min(config.level, len(FORMAT_OF_LEVEL) - 1)]
+    return level_of(update) <= config.level
 
 
 def later_values(obj: object) -> dict[str, Any]:

@@ -10,6 +10,7 @@ writes only what the cluster's level allows. A new cluster starts at the newest 
 | 0 | 0.1.0 | up to format 12 |
 | 1 | 0.2.0 | up to format 13 |
 | 2 | 0.3.0 | up to format 14 |
+| 3 | 0.4.0 | up to format 15 |
 
 A released level is frozen: a new update, field, property or rule of ``apply`` needs the next level. Each node reports
 the newest level it supports in its heartbeats. docs/releases.md lists the features of each level.
@@ -19,7 +20,7 @@ from __future__ import annotations
 
 from typing import Final
 
-LEVEL_MAX: Final = 2
+LEVEL_MAX: Final = 3
 """The newest level that this release supports."""
 
 MULTIPATH_LEVEL: Final = 2
@@ -29,5 +30,5 @@ LEVEL_ON_THE_WIRE_MAX: Final = 3
 """The highest level that a node may announce in heartbeats to releases before 0.3.0. Later releases read levels up to
 34 (clussvc/native/heartbeat_core.h), which a node may announce once the cluster is at level 2."""
 
-FORMAT_OF_LEVEL: Final = (12, 13, 14)
+FORMAT_OF_LEVEL: Final = (12, 13, 14, 15)
 """The newest format version of Raft log entries at each level."""

@@ -25,7 +25,7 @@ class Release(NamedTuple):
     level: int
 
 
-RELEASES = (Release("0.1.0", "fab5760", 0), Release("0.2.0", "9b6ec63", 1))
+RELEASES = (Release("0.1.0", "fab5760", 0), Release("0.2.0", "9b6ec63", 1), Release("0.3.0", "6322860a", 2))
 
 _BUILD = "import setuptools; setuptools.setup()"
 

@@ -1,21 +1,24 @@
-"""Load-balancing hosts of release 0.2.0 converge with current hosts during a rolling upgrade."""
+"""Load-balancing hosts of earlier releases converge with current hosts during a rolling upgrade."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from cluster_cli.lab.lab import Lab, eventually
 from tests.lab.nlb_farm import open_farm
-from tests.releases.released import released
+from tests.releases.released import RELEASES, released
 
 HOSTS = ("NODE1", "NODE2", "NODE3")
 
 
-def test_hosts_of_both_releases_share_the_clients(directory: Path) -> None:
-    """The new host also takes over from old hosts that are stopped, although these cannot answer its claims."""
-    with Lab(directory=directory, nodes=3) as lab:
+@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda release: release.version)
+def test_hosts_of_both_releases_share_the_clients(directory: Path, release) -> None:
+    """The new host also takes over from old hosts that are stopped, although 0.2.0 cannot answer its claims."""
+    with Lab(directory=directory / release.version, nodes=3) as lab:
         for node in lab.nodes:
-            node.release = released("9b6ec63")
+            node.release = released(release.commit)
         farm = open_farm(lab, "loopback", HOSTS)
         farm.wait_converged(*HOSTS)
         lab[1].crash()

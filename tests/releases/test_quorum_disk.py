@@ -1,8 +1,10 @@
-"""A node of the previous release and a current node share a quorum disk, and either can own it."""
+"""A node of an earlier release and a current node share a quorum disk, and either can own it."""
 
 from __future__ import annotations
 
 from pathlib import Path
+
+import pytest
 
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
@@ -10,16 +12,18 @@ from tests.releases.released import RELEASES, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 
-def test_each_release_works_with_the_other_as_disk_owner(directory: Path) -> None:
-    with Lab(directory=directory, nodes=2) as lab:
+@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda release: release.version)
+def test_each_release_works_with_the_other_as_disk_owner(directory: Path, release) -> None:
+    with Lab(directory=directory / release.version, nodes=2) as lab:
         old, new = lab.nodes
-        old.release = new.release = released(RELEASES[-1].commit)
+        old.release = new.release = released(release.commit)
         cluster = Cluster(lab)
         cluster.form("loopback", quorum=str(lab.directory / "quorum.disk"))
         replace_release(cluster, new, None)
         cluster.wait_all_up()
         cluster.command("group", "OLD-OWNER", "/create", on=new)
-        assert cluster.query("/quorum", on=new)["seen_by"] == {"NODE1": None, "NODE2": ""}
+        old_access = None if release.level < 2 else ""  # 0.2.0 does not report its access to the disk.
+        assert cluster.query("/quorum", on=new)["seen_by"] == {"NODE1": old_access, "NODE2": ""}
 
         old.stop_service()
         old.wait_service_exit()

@@ -87,7 +87,8 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
         if replaced is lab[2]:
             assert f"supports only level {release.level}" in lab[2].cluster("/upgrade").stderr
             report = lab[2].cluster("--output=json", "validate").stdout
-            assert re.search(f"{lab[3].name}: The host was not checked: .*runs an earlier release", report)
+            unchecked = re.search(f"{lab[3].name}: The host was not checked: .*runs an earlier release", report)
+            assert bool(unchecked) == (release.level < 2), report
     cluster.command("group", GROUP, f"/moveto:{lab[2].name}", "/wait:60")
     probe.wait_answered(since_s=time.monotonic())
     gap = longest_gap(probe.stop(), since_s=start_s)

@@ -1,4 +1,4 @@
-"""The commands in the test scenarios of the last release have the same exit codes and JSON keys with this one."""
+"""The commands in the test scenarios of earlier releases have the same exit codes and JSON keys with this one."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 from cluster_cli.lab.lab import REPOSITORY
 from tests.releases.released import RELEASES, released
 
-CORRECTED_EXIT_CODES = {
+CORRECTED_SINCE_0_2_0 = {
     # 0.2.0 ignored /template without /create, and reported that the group does not exist.
     "cluster group SQL2 /template:postgresql": 87,
     # 0.2.0 refused host prefixes. The scenario's next attempt to create IP finds that it now exists.
@@ -21,6 +21,7 @@ CORRECTED_EXIT_CODES = {
     'cluster res IP /create /group:WEB /type:"IP Address" /priv Address=10.0.0.50 SubnetMask=255.255.255.255': 0,
     'cluster res IP /create /group:WEB /type:"IP Address" /priv Address=10.0.0.50 SubnetMask=255.0.0.0': 193,
 }
+CORRECTED_EXIT_CODES = {"0.2.0": CORRECTED_SINCE_0_2_0, "0.3.0": {}}
 
 
 def replay(release, scenarios):
@@ -28,9 +29,14 @@ def replay(release, scenarios):
     return json.loads(subprocess.check_output(program, cwd="/", env={**os.environ, "PYTHONPATH": str(release)}))
 
 
+@pytest.fixture(scope="module", params=RELEASES[1:], ids=lambda release: release.version)
+def release(request):
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def old_and_new():
-    old = released(RELEASES[-1].commit)
+def old_and_new(release):
+    old = released(release.commit)
     return replay(old, old / "tests/cli/screens"), replay(REPOSITORY, old / "tests/cli/screens")
 
 
@@ -48,9 +54,9 @@ def test_answers_and_json_output_keep_their_keys(old_and_new):
     assert sorted(old - new) == []
 
 
-def test_commands_keep_their_exit_codes(old_and_new):
+def test_commands_keep_their_exit_codes(old_and_new, release):
     old, new = (each["exit_codes"] for each in old_and_new)
 
     assert len(old) > 100
     changed = {command.partition(": ")[2]: new[command] for command, code in old.items() if code != new[command]}
-    assert changed == CORRECTED_EXIT_CODES
+    assert changed == CORRECTED_EXIT_CODES[release.version]

@@ -24,11 +24,14 @@ from clussvc.resources.types.catalogue import built_in_declarations
 from tests.releases.released import RELEASES, released
 from tests.unit.global_update.apply import test_invariants as laws
 
-# These programs run in releases 0.1.0 and 0.2.0, and must use the module names of those releases.
+# These programs run in the earlier releases, and must use their module names.
 OLD_NODE = """
 import sys
 from clussvc import codec
-from clussvc.global_update.apply import apply
+try:
+    from clussvc.global_update.apply.entry import apply
+except ImportError:  # Before 0.3.0.
+    from clussvc.global_update.apply import apply
 for line in sys.stdin:
     config, proposal = map(bytes.fromhex, line.split())
     applied = apply(codec.decode_config(config), codec.decode_proposal(proposal))

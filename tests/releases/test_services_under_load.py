@@ -62,10 +62,12 @@ def start_writer(lab, stack):
     return lambda: acknowledged.read_text().split("\n")[:-1]
 
 
-def test_upgrade_node_by_node_and_then_to_the_newest_level(directory):
-    with Lab(directory=directory) as lab:
+@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda release: release.version)
+def test_upgrade_node_by_node_and_then_to_the_newest_level(directory, release):
+    directory.chmod(0o755)  # Servers run under their own accounts.
+    with Lab(directory=directory / release.version) as lab:
         for node in lab.nodes:
-            node.release = released(RELEASES[1].commit)
+            node.release = released(release.commit)
         database = Database(lab)
         cluster = database.cluster
         cluster.form("loopback")

@@ -17,8 +17,9 @@ def old(directory, request):
     copy = directory / request.param.commit
     for package in ("clussvc", "cluster_cli"):
         shutil.copytree(released(request.param.commit) / package, copy / package)
-    values = copy / "clussvc/global_update/raft/values.py"
-    values.write_text(values.read_text().replace("compaction_entries: int = 5_000", "compaction_entries: int = 10"))
+    default = "compaction_entries: int = 5_000"
+    (settings,) = (path for path in copy.glob("clussvc/*/raft/**/*.py") if default in path.read_text())
+    settings.write_text(settings.read_text().replace(default, "compaction_entries: int = 10"))
     return copy
 
 

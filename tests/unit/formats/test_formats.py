@@ -17,7 +17,8 @@ from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
 from tests.unit.formats.layout import lines_of, log_lines
 
 HERE = Path(__file__).parent
-RELEASED_LEVELS = (0, 1)
+RELEASED_LEVELS = (0, 1, 2)
+RELEASED_PROTOCOLS = (1,)
 PLACES = {
     "Config": Config,
     "Config.nodes.<value>": Node,
@@ -92,7 +93,7 @@ def test_the_protocol_version_changes_with_what_is_handed_over(rewrite):
     classes = (Handover, Ping, Pong, *typing.get_args(MonitorCommand), *typing.get_args(MonitorReport))
     today = sorted({line for cls in classes for line in lines_of(tag_of(cls), cls)})
     pinned = HERE / f"handover-{PROTOCOL_VERSION}.txt"
-    if rewrite:
+    if rewrite and PROTOCOL_VERSION not in RELEASED_PROTOCOLS:
         pinned.write_text("\n".join(today) + "\n")
 
     assert today == pinned.read_text().splitlines(), (

@@ -7,7 +7,7 @@ from dataclasses import fields, replace
 import pytest
 
 from clussvc import codec
-from clussvc.global_update.format_versions import LATER_FIELDS, allowed_at_level, format_of, later_values
+from clussvc.global_update.format_versions import LATER_FIELDS, allowed_at_level, format_of, later_values, level_of
 from clussvc.global_update.updates import Batch, CreateGroup, SetLevel, SetWitness
 from clussvc.model.config import Config, FenceDevice, Group, JoinToken, Network, Node, Resource
 from clussvc.model.ids import GroupId, RequestId
@@ -76,6 +76,11 @@ def test_level_0_allows_no_newer_format() -> None:
 def test_set_level_is_written_in_the_format_of_the_new_level() -> None:
     assert [format_of(SetLevel(level=level)) for level in range(LEVEL_MAX + 1)] == list(FORMAT_OF_LEVEL)
     assert LEVEL_MAX + 1 == len(FORMAT_OF_LEVEL) <= LEVEL_ON_THE_WIRE_MAX + 1
+
+
+def test_an_update_needs_the_level_that_introduced_it_and_not_the_newest() -> None:
+    assert level_of(CreateGroup(group=GroupId("g"), name="G")) == 0
+    assert [level_of(SetLevel(level=level)) for level in range(LEVEL_MAX + 1)] == list(range(LEVEL_MAX + 1))
 
 
 def test_the_level_rises_and_never_falls() -> None:
