@@ -22,7 +22,7 @@ from typing import Any, Final
 from clussvc.model.states import NodePhase
 from cluster_cli.execution import execute
 from cluster_cli.lab.cgroups import can_act
-from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node, eventually
+from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node, WaitTimeout, eventually
 
 NAME: Final = "DEMO"
 TOKEN: Final = re.compile(r"clj1-\S+")
@@ -149,15 +149,14 @@ class Cluster:
 
         try:
             eventually(matches, what, timeout_s=timeout_s)
-        except AssertionError:
+        except WaitTimeout:
             logs = "\n".join(node.tail() for node in self.lab.nodes)
-            raise AssertionError(
+            raise WaitTimeout(
                 f"timed out after {timeout_s:g} s waiting until {what} {expected}; last seen: {seen[0]}\n{logs}"
             ) from None
 
-    def reset(self) -> None:
-        """Undo all faults, move the web group back to NODE1 and clear its failure counts."""
-        first, *_ = self.lab.nodes
+    def repair(self) -> None:
+        """Undo all faults, and wait until all nodes are up."""
         for node in self.lab.nodes:
             if not node.up:
                 node.boot()
@@ -166,6 +165,11 @@ class Cluster:
             if node.service() is None:
                 node.start_service()
         self.wait_all_up()
+
+    def reset(self) -> None:
+        """Undo all faults, move the web group back to NODE1 and clear its failure counts."""
+        first, *_ = self.lab.nodes
+        self.repair()
         # An automatic failback may be in progress, and a second move is refused until it has finished.
         preferred = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
 

@@ -62,12 +62,16 @@ class LabError(Exception):
     """A failure of the lab itself. The message names what is missing."""
 
 
+class WaitTimeout(AssertionError):
+    """A condition did not become true in time. Unlike a failed check, this can be the fault of a busy host."""
+
+
 def eventually(predicate: Callable[[], object], what: str, *, timeout_s: float = 30.0) -> None:
-    """Poll until ``predicate`` is true. On timeout, raise an AssertionError that names the condition ``what``."""
+    """Poll until ``predicate`` is true. On timeout, raise a WaitTimeout that names the condition ``what``."""
     deadline_s, polled_s = time.monotonic() + timeout_s, time.monotonic()
     while not predicate():
         if time.monotonic() > deadline_s:
-            raise AssertionError(f"timed out after {timeout_s:g} s waiting until {what}")
+            raise WaitTimeout(f"timed out after {timeout_s:g} s waiting until {what}")
         # Poll an expensive predicate less often, or it takes processor time from the work being waited for.
         time.sleep(min(max(0.05, 3 * (time.monotonic() - polled_s)), 0.3))
         polled_s = time.monotonic()
@@ -444,7 +448,7 @@ class Node:
             try:
                 service.wait(timeout_s)
             except subprocess.TimeoutExpired:
-                raise AssertionError(f"the service of {self.name} did not exit\n{self.tail()}") from None
+                raise WaitTimeout(f"the service of {self.name} did not exit\n{self.tail()}") from None
         self._services.clear()
 
 
