@@ -236,11 +236,12 @@ class Cluster:
 
     # --- forming the cluster ------------------------------------------------------------------------------------------
 
-    def create(self, profile: str, quorum: str = "majority") -> None:
-        """Create a one-node cluster on NODE1."""
+    def create(self, profile: str | None, quorum: str = "majority") -> None:
+        """Create a one-node cluster on NODE1. Without a profile, it has the default timing."""
         first = self.lab[1]
         first.clussvc(
-            *("create", "--cluster", NAME, "--profile", profile, "--quorum", quorum),
+            *("create", "--cluster", NAME, "--quorum", quorum),
+            *(("--profile", profile) if profile else ()),
             *("--node", first.name, *_addresses(first)),
             *first.paths,
         )
@@ -263,7 +264,7 @@ class Cluster:
         self.used_tokens.append(token)
         node.start_service()
 
-    def form(self, profile: str, quorum: str = "majority") -> None:
+    def form(self, profile: str | None, quorum: str = "majority") -> None:
         """Create the cluster, join all other machines, and wait until every node is up and has a vote."""
         self.create(profile, quorum)
         for node, token in zip(self.lab.nodes[1:], self.tokens(), strict=True):
@@ -279,7 +280,7 @@ class Cluster:
         quorum = self.query("/quorum", on=on)
         return list(quorum["voters"]) if quorum else []
 
-    def create_web_group(self, *, failback: bool, report: Callable[[str], None] = lambda _: None) -> None:
+    def create_web_group(self, *, failback: bool) -> None:
         """Create the web group (an IP address, a web server and an application) and bring it online."""
         names = ",".join(node.name for node in self.lab.nodes)
         ip, server, worker = WEB_RESOURCES
@@ -297,7 +298,6 @@ class Cluster:
             ("res", worker, f"/adddep:{server}"),
             ("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60"),
         ):
-            report(format_command(words))
             self.command(*words)
 
 
@@ -306,11 +306,6 @@ def run_cli(socket: Path, words: Sequence[str], *, as_data: bool = False) -> sub
     with io.StringIO() as stdout, io.StringIO() as stderr, redirect_stdout(stdout), redirect_stderr(stderr):
         status = execute(tuple(words), json=as_data, socket_path=str(socket))
         return subprocess.CompletedProcess(words, status, stdout.getvalue(), stderr.getvalue())
-
-
-def format_command(words: Sequence[str]) -> str:
-    """Format a command as a user would type it."""
-    return " ".join(["cluster", *(f'"{word}"' if " " in word else word for word in words)])
 
 
 def _addresses(node: Node) -> list[str]:

@@ -23,13 +23,24 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from types import FrameType
 
 import click
 
-from clussvc.model.settings import PROFILES
-from cluster_cli.lab.cluster import GROUP, NAME, STEP_TIMEOUT_S, Cluster
+from clussvc.model.settings import AUTO, PROFILES
+from cluster_cli.lab.cluster import (
+    GROUP,
+    NAME,
+    STEP_TIMEOUT_S,
+    TOKEN,
+    WEB_RESOURCES,
+    WEB_SERVER,
+    WORKER,
+    Cluster,
+    CommandFailed,
+)
 from cluster_cli.lab.control_server import ControlServer
 from cluster_cli.lab.lab import CLIENT_ADDRESS, VIP, Lab, LabError, Node, Probe, eventually
 from cluster_cli.lab.probe import LIMIT_MS, RATE_HZ, longest_gap
@@ -73,6 +84,15 @@ class Narrator:
         click.echo(f"{elapsed} {click.style(text, fg=colour, bold='bold' in words)}")
 
 
+def run_command(narrator: Narrator, node: Node, *words: str) -> str:
+    """Print a ``cluster`` command, run it against a node, and return its output. Raises CommandFailed."""
+    narrator.command(shlex.join(("cluster", *words)))
+    result = node.cluster(*words)
+    if result.returncode:
+        raise CommandFailed(node, words, result)
+    return result.stdout
+
+
 def run_demo(narrator: Narrator, lab: Lab, arguments: argparse.Namespace) -> None:
     """Run all steps of the demo."""
     cluster = Cluster(lab)
@@ -93,9 +113,7 @@ def run_demo(narrator: Narrator, lab: Lab, arguments: argparse.Namespace) -> Non
     attempts = probe.stop()
     answered = sum(1 for attempt in attempts if attempt.answer)
     narrator.title("Final state of the cluster")
-    for words in ("node", "group", "res"):
-        narrator.command(f"cluster {words}")
-        narrator.show(cluster.command(words))
+    narrator.show(run_command(narrator, lab[1], "status"))
     narrator.say(f"The client sent {len(attempts)} requests and received {answered} responses.")
     cluster.check_worker()
     counted = len(cluster.worker_file.read_text().splitlines())
@@ -103,19 +121,19 @@ def run_demo(narrator: Narrator, lab: Lab, arguments: argparse.Namespace) -> Non
     narrator.say(f"Outage seen by the client: {statistics.median(outages_s):.2f} s.", "bold")
 
 
-def form(narrator: Narrator, cluster: Cluster, profile: str) -> None:
+def form(narrator: Narrator, cluster: Cluster, profile: str | None) -> None:
     """Form a cluster of the three machines."""
     lab = cluster.lab
-    narrator.title(f"Forming the cluster {NAME} on three machines (timing profile {profile!r})")
+    timing = f"timing profile {profile!r}" if profile else "default timing"
+    narrator.title(f"Forming the cluster {NAME} on three machines ({timing})")
     first, *others = lab.nodes
     narrator.say("(The options that set each node's directories are omitted below.)")
-    narrator.command(
-        f"clussvc create --cluster {NAME} --profile {profile} --node {first.name} --address {first.address} ..."
-    )
+    option = f" --profile {profile}" if profile else ""
+    narrator.command(f"clussvc create --cluster {NAME}{option} --node {first.name} --address {first.address} ...")
     cluster.create(profile)
     narrator.say(f"{first.name} ({first.address}) is now a one-node cluster.")
-    narrator.command(f"cluster /addnodes:{','.join(node.name for node in others)}")
-    for node, token in zip(others, cluster.tokens(), strict=True):
+    tokens = TOKEN.findall(run_command(narrator, first, "node", "add", *(node.name for node in others)))
+    for node, token in zip(others, tokens, strict=True):
         narrator.command(f"clussvc join {token[:16]}... --node {node.name} --address {node.address} ...")
         cluster.join(node, token)
         eventually(
@@ -130,8 +148,21 @@ def form(narrator: Narrator, cluster: Cluster, profile: str) -> None:
 def create_group(narrator: Narrator, cluster: Cluster) -> None:
     """Create the group of three resources and bring it online on its first preferred owner."""
     narrator.title(f"Creating the group {GROUP}: an IP address, a web server that depends on it, and an application")
-    cluster.create_web_group(failback=True, report=narrator.command)
-    narrator.show(cluster.command("res"))
+    first = cluster.lab[1]
+    run = partial(run_command, narrator, first)
+    ip, server, worker = WEB_RESOURCES
+    run("group", "create", GROUP, "AutoFailbackType=1", "FailbackDelay=0")
+    run("group", "set-owners", GROUP, *(node.name for node in cluster.lab.nodes))
+    for name, type_, *properties in (
+        (ip, "IP Address", f"Address={VIP}", "SubnetMask=255.255.255.0"),
+        (server, "Generic Script", f"ScriptFilepath={WEB_SERVER}"),
+        (worker, "Generic Application", f"CommandLine={sys.executable} {WORKER} {cluster.worker_file}"),
+    ):
+        run("resource", "create", name, "--group", GROUP, "--type", type_, *properties)
+    run("resource", "add-dependency", server, ip)
+    run("resource", "add-dependency", worker, server)
+    run("group", "start", GROUP, "--on", first.name, "--wait")
+    narrator.show(run("resource", "list", "--all"))
 
 
 def crash_owner(narrator: Narrator, cluster: Cluster, probe: Probe, number: int) -> float:
@@ -151,10 +182,9 @@ def crash_owner(narrator: Narrator, cluster: Cluster, probe: Probe, number: int)
         f"{gap.after.node} still responds although it was crashed"
     )
     cluster.wait_group(gap.after.node, on=observer)
-    narrator.command(f"cluster events /after:{cursor}          (on {observer.name})")
-    narrator.show(cluster.command("events", f"/after:{cursor}", f"/limit:{EVENTS_SHOWN}", on=observer))
-    narrator.command(f"cluster explain {GROUP}")
-    narrator.show(cluster.command("explain", GROUP, on=observer))
+    narrator.say(f"The next commands run on {observer.name}.")
+    show_events(narrator, observer, cursor)
+    narrator.show(run_command(narrator, observer, "group", "explain", GROUP))
     rejoin_and_fail_back(narrator, cluster, probe, owner, observer)
     return gap.length_s
 
@@ -178,7 +208,12 @@ def rejoin_and_fail_back(narrator: Narrator, cluster: Cluster, probe: Probe, own
         f"Failback: {GROUP} is back on its preferred owner {owner.name}. Outage: {gap.length_s:.2f} s.",
         "bold yellow",
     )
-    narrator.show(cluster.command("events", f"/after:{cursor}", f"/limit:{EVENTS_SHOWN}", on=observer))
+    show_events(narrator, observer, cursor)
+
+
+def show_events(narrator: Narrator, node: Node, cursor: int) -> None:
+    """Show the first events after the cursor."""
+    narrator.show(run_command(narrator, node, "events", "list", "--after", str(cursor), "--limit", str(EVENTS_SHOWN)))
 
 
 def last_event(cluster: Cluster, node: Node) -> int:
@@ -206,11 +241,11 @@ def keep(narrator: Narrator, lab: Lab) -> None:
         "Or administer the cluster from outside the machines:\n"
         f"export CLUSSVC_SOCKET={lab[2].socket}\n"
         f"alias cluster={shlex.quote(str(program))}\n"
-        "cluster node; cluster group; cluster res\n"
-        f"cluster group {GROUP} /moveto:{lab[2].name}\n"
+        "cluster status\n"
+        f"cluster group move {GROUP} {lab[2].name}\n"
         f"cluster simulate node {lab[2].name} down\n"
-        f"cluster explain {GROUP}\n"
-        "cluster events /follow\n\n"
+        f"cluster group explain {GROUP}\n"
+        "cluster events list --follow\n\n"
         f"(That is the socket of {lab[2].name}. The others are"
         f" {lab.directory}/n1/admin.sock and {lab.directory}/n3/admin.sock.)\n\n"
         f"Control the machines from any terminal ({', '.join(MACHINE_COMMANDS)}; ask sends a request):\n"
@@ -281,7 +316,7 @@ def parse(words: list[str] | None = None) -> argparse.Namespace:
     parser.add_argument(
         "--keep", action="store_true", help="keep the cluster running until Ctrl-C, to try commands on it"
     )
-    parser.add_argument("--profile", choices=sorted(PROFILES), default="lan", help="timing profile (default: lan)")
+    parser.add_argument("--profile", choices=[AUTO, *sorted(PROFILES)], help="timing profile (default: auto)")
     parser.add_argument("--rounds", type=int, default=1, help="how many times to crash the owner (default: 1)")
     arguments = parser.parse_args(words)
     if not 1 <= arguments.rounds <= 1000:

@@ -78,7 +78,8 @@ def _add_lab_options(up: argparse.ArgumentParser) -> None:
     up.add_argument("--networks", type=int, default=1, choices=(1, 2))
     up.add_argument("--round-trip", type=_round_trip, default=0, metavar="MS", help="the round trip between two sites")
     up.add_argument("--ipv6", action="store_true", help="give each site an IPv6 subnet too")
-    up.add_argument("--cluster", nargs="?", const="lan", choices=[AUTO, *sorted(PROFILES)], help="form a cluster")
+    profiles = ["default", AUTO, *sorted(PROFILES)]
+    up.add_argument("--cluster", nargs="?", const="default", choices=profiles, help="form a cluster with this timing")
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -206,7 +207,7 @@ def _serve(directory: Path, options: argparse.Namespace, equip: Callable[[Lab], 
     with _make_lab(directory, options) as lab:
         equip(lab)
         if options.cluster:
-            Cluster(lab).form(options.cluster)
+            Cluster(lab).form(None if options.cluster == "default" else options.cluster)
         control = ControlServer(lab)
         control.enabled = {node.name for node in lab.nodes if options.cluster}
         while not control.down:
