@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import functools
+import os
+import re
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from types import CodeType
 from typing import Any, Final
 
@@ -21,6 +24,12 @@ script again.
 BASIC_ENTRY_POINTS: Final = ("open", "online", "offline", "terminate", "looks_alive", "is_alive", "close")
 
 _OPEN_MISCALLED: Final = ("TypeError: open() takes 1 positional", "TypeError: open() got an unexpected keyword")
+
+_BUNDLED: Final = Path(__file__).parents[4] / "resource_scripts"
+_IN_AN_INSTALLATION: Final = re.compile(
+    r"(/usr/lib/clussvc/[^/]+|/opt/clussvc)/lib(64)?/python3[.\d]+/site-packages/resource_scripts/\w+\.py"
+)
+"""Paths of bundled scripts that templates have stored. They contain the version of the package or of Python."""
 
 Functions = dict[str, Callable[..., object]]
 
@@ -51,7 +60,7 @@ def load_script(path: str) -> Script:
     """
     text = read_script(path)
     code = _compile(path, text)
-    names: dict[str, Any] = {"__name__": "clussvc_script", "__file__": path}
+    names: dict[str, Any] = {"__name__": "clussvc_script", "__file__": _current_path(path)}
     try:
         exec(code, names)  # noqa: S102 -- the administrator configured this program, like any other
     except (Exception, SystemExit) as error:
@@ -78,7 +87,7 @@ def load_script(path: str) -> Script:
 def read_script(path: str) -> bytes:
     """Return the bytes of a script. Raises ClusterError: ``script-unreadable``, ``script-too-long``."""
     try:
-        with open(path, "rb") as script:
+        with open(_current_path(path), "rb") as script:
             text = script.read(SCRIPT_BYTES_MAX + 1)
     except OSError as error:
         raise ClusterError(
@@ -89,6 +98,13 @@ def read_script(path: str) -> bytes:
     if len(text) > SCRIPT_BYTES_MAX:
         raise ClusterError("script-too-long", f"the script {path} is longer than {SCRIPT_BYTES_MAX} bytes")
     return text
+
+
+def _current_path(path: str) -> str:
+    """Return the path, or this release's script if the path names a bundled script of a missing installation."""
+    if not _IN_AN_INSTALLATION.fullmatch(path) or os.path.exists(path):
+        return path
+    return str(_BUNDLED / os.path.basename(path))
 
 
 @functools.lru_cache(maxsize=COMPILED_MAX)
