@@ -77,6 +77,8 @@ class Session:
     """The reason for this command, for the event history."""
     request: str = ""
     """The request id of the last change, with which its outcome can be looked up."""
+    stored_names: bool = False
+    """Exports have the stored names of resource types instead of their aliases, as the cluster.exe syntax needs."""
     whatif: bool = False
     """Changes are only collected, not made."""
     on_risk: Literal["warn", "refuse", "proceed"] = "warn"

@@ -43,7 +43,8 @@ def export(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(50, message, "not-supported")
     name = invocation.argument("export")
     options = {"defaults": False} if invocation.has("nodefaults") else {}
-    if session.has_impact and not (session.json and name in (None, "", "-")):  # JSON output has the stored names.
+    prints_data = session.json and name in (None, "", "-")
+    if session.has_impact and not (session.stored_names or prints_data):
         options["aliases"] = True
     document = session.call("Configuration", "export", **options)
     text = documents.to_yaml(document)

@@ -69,17 +69,12 @@ def _interval(invocation: Invocation, option: str) -> int | None:
 
 def _list(session: Session, name: str | None) -> Screen:
     types = session.call("ResourceType", "types", name)
-    lines = render.RESOURCE_TYPES.lines((one["name"], _class_name(one["class"]), one["description"]) for one in types)
+    lines = render.RESOURCE_TYPES.lines((one["name"], one["class"], one["description"]) for one in types)
     aliases = [f"{alias} is an alias of {one['name']}." for one in types for alias in one.get("aliases", ())]
     notes = [*aliases, *(f"Can be suspended: {one['suspension']}" for one in types if one.get("suspension"))]
     lines = [*lines, "", *notes] if notes else lines
     subject = f"resource type '{types[0]['name']}'" if name else "all resource types"
     return Screen(text=render.titled(f"Listing {subject}:", lines), data=types)
-
-
-def _class_name(name: str) -> str:
-    """Return the class for display. MSCS calls the class of ordinary types Unknown, which reads like a status."""
-    return "General" if name == "Unknown" else name
 
 
 def _properties(session: Session, name: str | None) -> Screen:

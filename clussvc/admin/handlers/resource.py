@@ -28,10 +28,9 @@ from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_argument
-from clussvc.model.resources.checkpoint_size import checkpoint_size
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.mirrors import DISK_TYPES
-from clussvc.resources.checkpoints import checkpoints_of, normalize_path, unsaved_warnings
+from clussvc.resources.checkpoints import checkpoints_of, counted_size, normalize_path, unsaved_warnings
 
 
 class ResourceHandler(Handler):
@@ -213,7 +212,7 @@ class ResourceHandler(Handler):
             {
                 "path": each.path,
                 "node": self.config.node_name(each.node) if each.node is not None else "",
-                "bytes": checkpoint_size(each.content),
+                "bytes": counted_size(self.config, each.content),
                 "problem": unsaved_warnings(resource).get(each.id, ""),
             }
             for each in checkpoints_of(self.config, resource.id)

@@ -8,12 +8,14 @@ import pytest
 
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.property_mistakes import mistake_refusal
-from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.admin.client import ClusterClient, CommandRefused, connect
+from clussvc.admin.server import AdminServer
 from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.config import Checkpoint
 from clussvc.model.states import ResourceState
 from clussvc.resources.checkpoints import checkpoint_id
 from tests.adapters.admin.test_configuration import apply, cluster
+from tests.cli.fake_access import FakeAccess
 from tests.unit.groups import samples
 from tests.unit.groups.test_probing import Nodes
 
@@ -64,3 +66,16 @@ def test_the_mount_point_of_another_disk_is_refused_or_warned_of(
     refusal = mistake_refusal(config, SetResourceProperties(resource="A", private={"MountPoint": "/srv/b/"}), remarks)
 
     assert (refused, warned) == (refusal is not None, bool(remarks))
+
+
+@pytest.mark.parametrize(("level", "size"), [(1, 8), (2, 6)])
+def test_the_listed_size_is_the_one_that_counts_against_the_limits(tmp_path, monkeypatch, level, size) -> None:
+    access = FakeAccess()
+    with AdminServer(access, tmp_path / "s"), connect(socket_path=str(tmp_path / "s")) as client:
+        client.change("Resource", "create", "A", "Generic Application", "Cluster Group", False, [], [])
+        client.change("Resource", "add_checkpoints", "A", ["/etc/a"], False)
+        config = access.config()
+        saved = {key: replace(checkpoint, content="AAAAAAAA") for key, checkpoint in config.checkpoints.items()}
+        monkeypatch.setattr(access, "config", lambda: replace(config, level=level, checkpoints=saved))
+
+        assert size == client.call("Resource", "checkpoints", "A")[0]["bytes"]
