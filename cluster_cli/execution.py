@@ -110,7 +110,9 @@ def execute(
         return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
     for warning in invocation.warnings:
         streams.print_error(f"Warning: {warning}")
-    sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
+    sessions = [
+        Session(target=each, socket_path=socket_path, json=json, stored_names=True) for each in _clusters(invocation)
+    ]
     try:
         if invocation.wants_help:
             only = [each.name for each in invocation.options]
@@ -193,6 +195,10 @@ def run_command(invocation: Invocation, session: Session) -> render.Screen:
         message = f"/{invocation.action.name} does not support /whatif; nothing was done."
         raise CommandFailed(BAD_SYNTAX, message, "cannot-suppose")
     session.confirmed = invocation.has("yes")
+    if invocation.redundant:
+        from cluster_cli import redundant_options
+
+        redundant_options.check(invocation, session)
     commands = cast(_Commands, importlib.import_module(f"cluster_cli.commands.{_MODULES[invocation.object]}"))
     try:
         screen = commands.run(secret_options.with_marks(invocation, session), session)

@@ -18,23 +18,30 @@ class ModifierProblems(NamedTuple):
 
     errors: tuple[str, ...]
     warnings: tuple[str, ...]
+    redundant: tuple[str, ...]
+    """The modifiers that are accepted only if they are true of the named object."""
 
 
-def check(spec: ObjectSpec, given: Mapping[str, bool]) -> ModifierProblems:
-    """Check the options of a command. ``given`` maps the full name of each to whether it carries a value."""
+def check(spec: ObjectSpec, given: Mapping[str, bool], *, names_one: bool) -> ModifierProblems:
+    """Check the options of a command. ``given`` maps the full name of each to whether it carries a value.
+
+    ``names_one`` tells whether the command names a single object.
+    """
     options = [found for name in given if (found := spec.option(name)) is not None]
     action = effective_action(spec, options)
     changes = _changes(spec, action, given)
-    errors, warnings = [], []
+    errors, warnings, redundant = [], [], []
     for option in options:
         if not option.modifier or option.windows_only:
             continue
         problem = _problem(option, action, given, changes=changes)
         if problem and (option.harmless or action in option.harmless_with):
             warnings.append(f"{problem} It was ignored.")
+        elif problem and names_one and _confirms(option, action, given):
+            redundant.append(option.name)
         elif problem:
             errors.append(f"{problem} Nothing was done; correct the command or leave /{option.name} out.")
-    return ModifierProblems(tuple(errors), tuple(warnings))
+    return ModifierProblems(tuple(errors), tuple(warnings), tuple(redundant))
 
 
 def effective_action(spec: ObjectSpec, options: Iterable[OptionSpec]) -> str:
@@ -49,6 +56,11 @@ def effective_action(spec: ObjectSpec, options: Iterable[OptionSpec]) -> str:
 def belongs_to(option: OptionSpec, action: OptionSpec) -> bool:
     """Return whether the help of an action lists this modifier."""
     return option.modifier and action.name in option.actions
+
+
+def _confirms(option: OptionSpec, action: str, given: Mapping[str, bool]) -> bool:
+    # After a /moveto without a target, /node was probably meant as the target.
+    return action in option.confirms and (action != "moveto" or given[action])
 
 
 def _changes(spec: ObjectSpec, action: str, given: Mapping[str, bool]) -> bool:

@@ -49,6 +49,10 @@ class OptionSpec(NamedTuple):
     """For a modifier: using it with the wrong action is only a warning, because ignoring it cannot widen the action."""
     harmless_with: tuple[str, ...] = ()
     """Like ``harmless``, but for these actions only."""
+    confirms: tuple[str, ...] = ()
+    """For a modifier: further actions with which it is accepted if it is true of the named object."""
+    repeats_name: bool = False
+    """For a modifier: any action accepts it without a value, or with the name of the object."""
     only_lists: tuple[str, ...] = ()
     """For a modifier: the actions that it applies to only when they list values, not when they set values."""
     needs: Mapping[str, str] = MappingProxyType({})

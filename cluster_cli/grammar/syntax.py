@@ -83,6 +83,8 @@ class Invocation:
     wants_help: bool = False
     warnings: tuple[str, ...] = ()
     """Warnings about harmless parts of the command that have no effect."""
+    redundant: tuple[str, ...] = ()
+    """The options that :mod:`cluster_cli.redundant_options` must check before the command runs."""
 
     @property
     def name(self) -> str | None:
@@ -180,7 +182,9 @@ def parse(args: Sequence[str]) -> Invocation:
         return invocation
     _check(spec, invocation)
     empty = ("The name of the cluster is empty, so the cluster of this machine is used.",) if cluster == "" else ()
-    return replace(invocation, warnings=(*empty, *_check_effects(spec, invocation)))
+    problems = _check_modifiers(spec, invocation)
+    warnings = (*empty, *_check_effects(spec, invocation, problems))
+    return replace(invocation, warnings=warnings, redundant=problems.redundant)
 
 
 def _read_options(spec: ObjectSpec, rest: list[str], cluster: str | None) -> tuple[str | None, list[Option]]:
@@ -429,10 +433,19 @@ def _check(spec: ObjectSpec, invocation: Invocation) -> None:
             raise SyntaxProblem(f"Setting properties needs the name of one {spec.name}.", spec.name)
 
 
-def _check_effects(spec: ObjectSpec, invocation: Invocation) -> tuple[str, ...]:
+def _check_modifiers(spec: ObjectSpec, invocation: Invocation) -> modifiers.ModifierProblems:
+    name = (invocation.name or "").casefold()
+    given = {
+        option.name: bool(option.argument or option.assignments or option.names)
+        for option in invocation.options
+        if not (_spec_of(spec, option).repeats_name and (option.argument or name).casefold() == name)
+    }
+    return modifiers.check(spec, given, names_one=name not in ("", "*"))
+
+
+def _check_effects(spec: ObjectSpec, invocation: Invocation, problems: modifiers.ModifierProblems) -> tuple[str, ...]:
     """Refuse a command of which a part would be ignored. Returns warnings about the parts that are harmless."""
-    given = {each.name: bool(each.argument or each.assignments or each.names) for each in invocation.options}
-    errors, warnings = map(list, modifiers.check(spec, given))
+    errors, warnings = list(problems.errors), list(problems.warnings)
     action = invocation.action.name
     for option in invocation.options:
         declared = _spec_of(spec, option)

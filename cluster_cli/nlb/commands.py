@@ -16,7 +16,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from cluster_cli import render
 from cluster_cli.nlb import health, waiting
-from cluster_cli.nlb.syntax import NlbInvocation
+from cluster_cli.nlb.syntax import COMMANDS, ArgumentShape, NlbInvocation
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, wait_limit
 
@@ -75,7 +75,21 @@ def run(invocation: NlbInvocation, session: Session) -> Screen:
     command = invocation.command
     if command in ("start", "stop", "drainstop", "suspend", "resume", "enable", "disable", "drain"):
         return _control(invocation, session)
+    if invocation.scope.host and COMMANDS[command].shape is ArgumentShape.LOCAL:
+        _require_answering_host(invocation, session, invocation.scope.host)
     return _HANDLERS[command](invocation, session)
+
+
+def _require_answering_host(invocation: NlbInvocation, session: Session, host: str) -> None:
+    if not all(_is_answering_host(cluster, host) for cluster in _clusters(invocation, session)):
+        command = f"nlb {invocation.command}"
+        problem = f"'{command}' reports only on the answering node, and cannot select the host {host!r}"
+        raise CommandFailed(87, f"{problem}. Run '{command} {invocation.scope.cluster}' on that node.", "bad-syntax")
+
+
+def _is_answering_host(cluster: Mapping[str, Any], wanted: str) -> bool:
+    own = [host for host in cluster["hosts"] if host["node"] == cluster["here"]]
+    return any(_is_host(host, wanted, {"default_host": None}) for host in own)
 
 
 # --- control --------------------------------------------------------------------------------------------------------
@@ -148,11 +162,9 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
     scope = invocation.scope
     if scope.host is not None and "local" not in invocation.options:
         return scope.host
-    if scope.host is not None:
-        own = [host for host in cluster["hosts"] if host["node"] == cluster["here"]]
-        if not any(_is_host(host, scope.host, {"default_host": None}) for host in own):
-            problem = f"/local means {cluster['here']}, but the command names the host {scope.host!r}"
-            raise CommandFailed(87, f"{problem}. Nothing was done; leave one of the two out.", "bad-argument")
+    if scope.host is not None and not _is_answering_host(cluster, scope.host):
+        problem = f"/local means {cluster['here']}, but the command names the host {scope.host!r}"
+        raise CommandFailed(87, f"{problem}. Nothing was done; leave one of the two out.", "bad-argument")
     if "local" in invocation.options or (scope.cluster is None and not scope.everywhere):
         return str(cluster["here"])
     return ""

@@ -15,7 +15,7 @@ This module only parses and has no side effects. Errors are raised as SyntaxProb
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
@@ -267,6 +267,7 @@ _IGNORED_OPTION_NOTES: Final = {
 """Notes on the nlb.exe options that are unnecessary here."""
 
 _FLAGS: Final = ("local", "all", "yes")
+_EMPTY_MEANS_NONE: Final = ("resource", "probe", "dip", "fullname", "flags")
 _GENERAL: Final = ("passw", "port", "dest", "timeout", "local", "cluster")
 
 
@@ -350,6 +351,7 @@ def parse(args: Sequence[str]) -> NlbInvocation:
             _check_count(spec, rest, spec.args_min, spec.args_max)
             own = tuple(rest)
     _check_effects(spec, own, options)
+    notes += tuple(_parts_without_effect(spec, scope, own, options))
     if options.get("dest") and spec.shape in (ArgumentShape.SCOPE, ArgumentShape.PORT_SCOPE) and scope.host is None:
         # /dest selects a host: nlb.exe sends the command to that address, so only the host with that address acts.
         scope = scope if options["dest"] == scope.cluster else HostScope(cluster=scope.cluster, host=options["dest"])
@@ -360,20 +362,29 @@ def parse(args: Sequence[str]) -> NlbInvocation:
     )
 
 
+def _parts_without_effect(
+    spec: CommandSpec, scope: HostScope, own: Sequence[str], options: Mapping[str, str]
+) -> Iterator[str]:
+    """Yield a note for each harmless part of the command that has no effect."""
+    if "local" in options and spec.name in ("create", "addhost", "removehost", "weight"):
+        yield f"'nlb {spec.name}' acts on the hosts that it names, so /local was ignored."
+    if scope.host and spec.shape is ArgumentShape.CLUSTER:
+        yield f"'nlb {spec.name}' reports on all hosts, not only on {scope.host!r}."
+    clears = spec.name == "rule" and len(own) > 1 and own[1].casefold() == "set"
+    for name in _EMPTY_MEANS_NONE:
+        if options.get(name) == "" and not clears:
+            yield f"/{name} has an empty value, which means none."
+
+
 def _check_effects(spec: CommandSpec, own: Sequence[str], options: Mapping[str, str]) -> None:
     """Refuse options that the command would otherwise ignore."""
-    if (
-        "local" in options
-        and spec.shape is ArgumentShape.WORDS
-        and spec.name not in ("explain", "hostlist")
-        and (own[1:] or spec.name in ("create", "delete"))
-    ):
+    if "local" in options and (spec.name == "delete" or (spec.name == "rule" and own[1:])):
         raise SyntaxProblem(f"'nlb {spec.name}' changes the cluster for all hosts; leave /local out.", "nlb")
     edit = own[1].casefold() if own[1:] else ""
     for name, value in options.items():
         if name in _FLAGS and value:
             raise SyntaxProblem(f"/{name} takes no argument, but {value!r} was given.", "nlb")
-        may_be_empty = name in (*_FLAGS, "wait") or (name in ("resource", "probe") and edit == "set")
+        may_be_empty = name in (*_FLAGS, "wait", *_EMPTY_MEANS_NONE)
         if not value.strip() and name in ("cluster", "dest", *spec.options) and not may_be_empty:
             raise SyntaxProblem(f"/{name} has an empty value; give one, or leave /{name} out.", "nlb")
         if name in ("resource", "probe") and edit not in ("add", "set"):
@@ -453,15 +464,9 @@ def _cluster_scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
     if not rest or rest[0].casefold() == "all":
         return HostScope()
     cluster, host = split_colon(rest[0])
-    if host and not local:
+    if host and spec.name == "health":
         raise SyntaxProblem(f"'nlb {spec.name}' reports on all hosts, and cannot select the host {host!r}.", "nlb")
-    if host:
-        raise SyntaxProblem(
-            f"'nlb {spec.name}' reports only on the answering node, and cannot select the host {host!r}. Run 'nlb "
-            f"{spec.name} {cluster}' on that node.",
-            "nlb",
-        )
-    return HostScope(cluster=cluster)
+    return HostScope(cluster=cluster, host=host or None)
 
 
 def parse_port_scope(token: str) -> RuleScope:

@@ -122,3 +122,10 @@ def test_the_replaced_template_is_not_offered_and_differs_only_in_its_names_and_
     assert renamed == json.dumps(new)
     listed = cluster("template", "list")
     assert "postgresql-ha" in listed and "postgresql-copies" not in listed
+
+
+def test_the_cluster_exe_syntax_shows_the_stored_names(cluster):
+    cluster("group", "SQL", "/create", "/template:postgresql-ha", "address=192.0.2.50/24")
+
+    assert "Type: PostgreSQL Leader" in cluster("/export")
+    assert "Unknown" in cluster("restype", "Generic Script")

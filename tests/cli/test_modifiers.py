@@ -12,7 +12,7 @@ from cluster_cli import nlb_main
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE
 from cluster_cli.main import execute
-from tests.cli.fake_access import FakeAccess
+from tests.cli.fake_access import FakeAccess, marker
 
 APPLICATION = '/type:"Generic Application" /priv CommandLine=/bin/true'
 
@@ -28,7 +28,9 @@ def run(tmp_path, capsys):
         out, err = capsys.readouterr()
         return code, json.loads(out) if data else out, err
 
-    with AdminServer(FakeAccess(), socket):
+    access = FakeAccess()
+    access._types = [marker("Marker File", "marker-file")]
+    with AdminServer(access, socket):
         for line in (
             "cluster group WEB /create /node:NODE1",
             "cluster group DB /create /node:NODE2",
@@ -52,15 +54,25 @@ def test_every_modifier_declares_its_actions(spec):
     for option in spec.options:
         if option.modifier and not option.windows_only and option.actions not in (ANY_ACTION, ANY_CHANGE):
             assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/grammar/objects/'
-            assert {*option.actions, *option.harmless_with, *option.needs.values(), *option.excludes} <= known
+            assert {
+                *option.actions,
+                *option.harmless_with,
+                *option.confirms,
+                *option.needs.values(),
+                *option.excludes,
+            } <= known
 
 
 REFUSED = {
-    "cluster group PAR /offline /from:NODE1": "/from belongs to /moveto, not to /offline",
-    "cluster group PAR /moveto:NODE3 /node:NODE1": "/node belongs to",
-    "cluster group PAR /hold /node:NODE1": "/node belongs to",
-    "cluster group PAR /prop Description=x /node:NODE1": "cannot select what is changed",
-    "cluster res PARApp /delete /node:NODE1": "/node belongs to",
+    "cluster group PAR /offline /from:NODE1": "is parallel",
+    "cluster group * /offline /from:NODE1": "/from belongs to /moveto, not to /offline",
+    "cluster group WEB /offline /from:NODE2": "has the node 'NODE1', not 'NODE2'",
+    "cluster group WEB /moveto /node:NODE1": "/node belongs to",
+    "cluster restype 'IP Address' /delete /type:Other": "/type belongs to",
+    "cluster group PAR /moveto:NODE3 /node:NODE1": "is parallel",
+    "cluster group PAR /hold /node:NODE1": "is parallel",
+    "cluster group PAR /prop Description=x /node:NODE1": "is parallel",
+    "cluster res PARApp /delete /node:NODE1": "is parallel",
     "cluster res WEBApp /offline /group:DB": "has the group 'WEB', not 'DB'",
     'cluster res WEBApp /delete /type:"IP Address"': "has the type 'Generic Application'",
     "cluster group WEB /moveto:": "/moveto: has an empty value",
@@ -81,17 +93,16 @@ REFUSED = {
     "cluster /addnodes:N4 /port:1": "only together with /nodes",
     "cluster log /level:5 /node:NODE2": "/node belongs to",
     "cluster log /gen /level:5": "/level belongs to",
-    "cluster import cib.xml /list /yes": "cannot be combined with /yes",
+    "cluster stress WEB /minutes:1 /seconds:1": "cannot be combined with /seconds",
     "cluster validate WEB /nodes:a": "takes no names of groups",
     "cluster simulate node NODE1 down NODE2": "Unexpected argument",
     "cluster group WEB /prop Description=a description=b": "given twice",
     "cluster A group WEB /offline /cluster:B": "Two clusters were named",
     "nlb rule FARM add 'All 80 TCP Single' /local": "for all hosts",
     "nlb rule FARM remove 'All 80 TCP Single' /resource:Web": "/resource belongs to",
-    "nlb rule FARM add 'All 81 TCP Single' /probe:": "/probe has an empty value",
+    "nlb addhost FARM NODE3 /priority:": "/priority has an empty value",
     "cluster res WEBApp /priv CommandLine=": "required while the resource is online",
     "cluster res PARApp /priv:CommandLine /usedefault": "required while the resource is online",
-    "nlb connections FARM:NODE2": "cannot select the host",
     "nlb stop all global /cluster:": "/cluster has an empty value",
 }
 
@@ -120,6 +131,39 @@ def test_a_harmless_part_causes_a_warning_and_the_command_runs(run):
         code, _, err = run(line)
         assert code == 0 and err.startswith("Warning: ") and message in err, line
     assert {("SHOP", "NODE1"), ("DB", "NODE2")} <= online(run)
+
+
+def test_a_selection_that_matches_the_named_object_is_accepted(run):
+    assert run("cluster fence F /create /node:NODE1 /agent:fence_ipmilan /priv ip=192.0.2.9")[0] == 0
+    assert run("cluster fence F /delete /node:NODE2")[0] == 87
+    assert run("cluster fence F /delete /agent:other")[0] == 87
+
+    for line in (
+        "cluster resourcetype 'Marker File' /create",
+        "cluster resourcetype 'Marker File' /delete /type",
+        "cluster resourcetype 'Marker File' /create",
+        "cluster resourcetype 'Marker File' /delete '/type:marker file'",
+        "cluster fence F /delete /node:node1 /agent:fence_ipmilan",
+        f"cluster res New /create /group:WEB /node:NODE1 {APPLICATION}",
+        "cluster res New /delete /node:NODE1",
+        "cluster group WEB /prop Description=x /node:NODE1",
+        "cluster group WEB /moveto:NODE3 /node:NODE1",
+        "cluster group DB /offline /from:NODE2",
+    ):
+        code, _, err = run(line)
+        assert code == 0, (line, err)
+
+    assert "Marker File" not in run("cluster resourcetype")[1]
+    assert {("WEB", "NODE3")} == {each for each in online(run) if each[0] != "PAR"}
+
+
+def test_a_local_report_may_name_only_the_answering_host(run):
+    assert run("nlb create FARM /ip:10.0.0.200 /mask:255.255.255.0 /hosts:NODE1,NODE2 /fullname: /local")[0] == 0
+
+    for command in ("connections", "history", "params", "display", "reload"):
+        assert run(f"nlb {command} FARM:NODE1")[0] == run(f"nlb {command} FARM")[0] != 87
+        code, _, err = run(f"nlb {command} FARM:NODE2")
+        assert code == 87 and "cannot select the host" in err
 
 
 def test_correct_commands_cause_no_warning(run):

@@ -37,6 +37,14 @@ API_MODULES = (
 )
 """The documented classes and functions of these modules are public, with all their methods and arguments."""
 
+TITLES = {
+    "script": "store.py",
+    "type": "marker_file.py",
+    "entry-point": "marker-file/pyproject.toml",
+    "quorum-type": "locked_file.py",
+}
+"""From 0.3.0 on, the examples have these titles instead of labels."""
+
 
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.version)
 def old(request):
@@ -48,9 +56,14 @@ def pages(old):
     return [old / "README.md", *sorted((old / "docs").rglob("*.md"))]
 
 
+def first_page(old, *names):
+    """Return the first of these pages that the release has."""
+    return next(old / "docs" / name for name in names if (old / "docs" / name).exists())
+
+
 def labelled(old, label):
-    page = (old / "docs/writing-resources.md").read_text()
-    return re.search(rf"^```\w+ {label}\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1]
+    page = first_page(old, "reference/writing-resources.md", "writing-resources.md").read_text()
+    return re.search(rf"^```\w+ (?:{label}|title=.{TITLES[label]}.)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1]
 
 
 def command_lines(old):
@@ -89,10 +102,8 @@ def test_node_configuration_file_loads(old, tmp_path):
 
 
 def test_api_examples_run(old, tmp_path, monkeypatch, capsys):
-    page = old / "docs/programs.md"
-    is_first_release = not page.exists()
-    if is_first_release:
-        page = old / "docs/tasks/remote-administration.md"
+    page = first_page(old, "reference/api.md", "programs.md", "tasks/remote-administration.md")
+    is_first_release = page.stem == "remote-administration"
     examples = "\n".join(re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL))
     monkeypatch.setenv("CLUSSVC_SOCKET", f"{tmp_path}/s")
     with AdminServer(FakeAccess("PAYROLL"), tmp_path / "s"):

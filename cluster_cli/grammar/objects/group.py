@@ -15,13 +15,17 @@ from cluster_cli.grammar.common_options import (
 )
 from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec, action, modifier
 
+_ON_WHOLE_GROUP = ("delete", "rename", "listowners", "setowners", "explain", "hold", "clearfailures", *LISTINGS)
+
 GROUP = ObjectSpec(
     name="group",
     aliases=("resourcegroup", "resgroup"),
     help="The resource groups.",
     options=(
         status("Show the state of the group or of all groups (the default)."),
-        ON_NODE.of("status", "create", "online", "offline", "restart", *LISTINGS),
+        ON_NODE.of(
+            "status", "create", "online", "offline", "restart", *LISTINGS, confirms=("moveto", *_ON_WHOLE_GROUP)
+        ),
         OptionSpec(name="create", needs_name=True, help="Create a group, empty or from a template."),
         OptionSpec(
             name="template",
@@ -48,7 +52,7 @@ GROUP = ObjectSpec(
             modifier=True,
             argument_help=":NODE",
             help="With /moveto: move the instance of a parallel group that is on this node.",
-        ).of("moveto"),
+        ).of("moveto", confirms=("online", "offline", *_ON_WHOLE_GROUP)),
         OptionSpec(
             name="online",
             aliases=("on",),

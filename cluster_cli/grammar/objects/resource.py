@@ -37,13 +37,28 @@ _CHECKPOINTS = (
     *_checkpoints("key files", "; they are stored encrypted", "crypto"),
 )
 
+_ON_WHOLE_RESOURCE = (
+    *("create", "delete", "rename", "moveto", "maintenance", "forceleader", "listowners", "addowner", "removeowner"),
+    *("listdependencies", "adddependency", "removedependency", "setdependency", *LISTINGS),
+    *(option.name for option in _CHECKPOINTS),
+)
+
 RESOURCE = ObjectSpec(
     name="resource",
     aliases=("res",),
     help="The resources.",
     options=(
         status("Show the state of the resource or of all resources (the default)."),
-        ON_NODE.of("status", "online", "offline", "restart", "fail", *LISTINGS),
+        ON_NODE.of(
+            "status",
+            "online",
+            "offline",
+            "restart",
+            "fail",
+            *LISTINGS,
+            confirms=_ON_WHOLE_RESOURCE,
+            harmless_with=("registerdns",),
+        ),
         OptionSpec(name="create", needs_name=True, help="Create a resource, with /group and /type."),
         OptionSpec(
             name="group",

@@ -21,14 +21,14 @@ RESOURCE_TYPE = ObjectSpec(
             modifier=True,
             argument_help=":FILE",
             help="With /create: accepted but not needed; a type is found by its name.",
-        ).of("create", harmless=True),
+        ).of("create", harmless=True, may_be_empty=True),
         OptionSpec(
             name="type",
             argument=Argument.OPTIONAL,
             modifier=True,
             argument_help="[:NAME]",
             help="With /create: the type's name in the package; it must equal NAME.",
-        ).of("create", may_be_empty=True),
+        ).of("create", may_be_empty=True, repeats_name=True),
         OptionSpec(
             name="isalive",
             argument=Argument.REQUIRED,
