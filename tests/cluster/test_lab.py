@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 import shlex
 import subprocess
@@ -11,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import environment, eventually
+from cluster_cli.routing import is_linux_style
 
 
 def lab_in(*command):
@@ -71,6 +73,10 @@ def test_the_kept_demo_accepts_lab_commands():
     args = [sys.executable, "-m", "clussvc.service.main", "demo", "--keep", "--profile", "loopback"]
     with subprocess.Popen(args, stdout=subprocess.PIPE, text=True, env=environment(PYTHONUNBUFFERED="1")) as demo:
         try:
+            transcript = "".join(itertools.takewhile(lambda line: "keeps running" not in line, demo.stdout))
+            assert "Outage seen by the client" in transcript, transcript
+            commands = re.findall(r"\$ cluster (.*)", transcript)
+            assert commands and all(is_linux_style(shlex.split(command)) for command in commands), commands
             program = next(found[1] for line in demo.stdout if (found := re.search(r"alias lab=(\S+)", line)))
             lab = lab_in(program)
             assert lab("on 2 'hostname; ls /etc/clussvc'").split()[:2] == ["NODE2", "node.toml"]
