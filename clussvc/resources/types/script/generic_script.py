@@ -38,7 +38,7 @@ from clussvc.resources.types.base import Properties, Resource, ResourceType, tex
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
 from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script
-from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading
+from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
 from clussvc.resources.types.script.suspension import is_declared, obstacle_in
 from clussvc.resources.value_rules import check_absolute
 
@@ -193,6 +193,7 @@ class GenericScript(ResourceType):
         self._path = ""
         self._has_reported_dead = False
         self._unconfirmed_alive = 0
+        self._warned_checks: set[str] = set()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -454,16 +455,22 @@ class GenericScript(ResourceType):
         return self._as_health(name, result)
 
     def _as_health(self, name: str, result: object) -> bool:
-        """Convert a health check's result to a bool. Raises ClusterError if its truth value misleads, as for an exit
-        status.
+        """Convert a health check's result to a bool. Raises ClusterError if its truth value may hide a failure, as for
+        an exit status.
         """
         if isinstance(result, bool):
             return result
         if type(result) is int and self._script is not None and returns_exit_status(self._script, name):
             result = ExitStatus(result)
-        if reason := misleading(result):
+        reason = misleading(result)
+        if not reason:
+            return bool(result)
+        if not shows_health(result):
             raise ClusterError("script-said-no", f"{name} of the script returned {reason}")
-        return bool(result)
+        if name not in self._warned_checks:
+            self._warned_checks.add(name)
+            self.resource.log_warning(f"{name} of the script returns {reason}. This result counts as alive")
+        return True
 
     def _call(self, name: str, *more: object) -> object:
         function = self._functions.get(name)

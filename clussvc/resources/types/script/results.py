@@ -1,4 +1,4 @@
-"""Health check results of scripts: rejects values that Python would treat as true or false by accident."""
+"""Health check results of scripts: detects values that Python would treat as true or false by accident."""
 
 from __future__ import annotations
 
@@ -27,6 +27,19 @@ class RunResult:
     output: str
 
 
+def shows_health(result: object) -> bool:
+    """Return whether a ``misleading`` result counts as alive, because nothing in it indicates a failure."""
+    match result:
+        case PurePath() | RunResult(status=0) | subprocess.CompletedProcess(returncode=0):
+            return True
+        case subprocess.Popen():
+            return result.poll() is None
+        case [True, *rest]:
+            # A tuple is a verdict with details, whereas a list holds the verdicts of several checks.
+            return isinstance(result, tuple) or all(each is not False for each in rest)
+    return hasattr(result, "describe_end") and getattr(result, "ended", 0) is None
+
+
 def misleading(result: object) -> str:
     """Describe a result whose truth value is unrelated to the service's health, with the remedy; else return ""."""
     match result:
@@ -39,7 +52,7 @@ def misleading(result: object) -> str:
         case subprocess.Popen():
             return "a process, which is always true; return process.poll() is None"
         case PurePath():
-            return "a path, which is always true; return path.exists()"
+            return "a path, which is always true; return path.exists() or another truth value"
         case str() if result.strip().casefold() in _NEGATIVE_TEXTS:
             return f"the text {result!r}, which is true like any text; return False"
         case [bool(), *_]:

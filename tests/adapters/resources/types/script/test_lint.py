@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import ResourceLogged, TakeOffline
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.script.generic_script import GenericScript
 from clussvc.resources.types.script.lint import find_mistakes
 from clussvc.resources.types.script.loader import load_script
 from clussvc.service.resource_types import resource_tester
-from tests.adapters.resources.conftest import spec
+from tests.adapters.resources.conftest import spec, wait_until
 from tests.adapters.service.test_resource_tester import BLIND, SCRIPTS, tried, troubles
 
 STATE = """from pathlib import Path
@@ -88,7 +90,9 @@ def test_a_result_that_is_true_by_accident_fails_with_a_hint(driver, tmp_path):
         "subprocess.run(['false'])": "returncode == 0",
         "subprocess.call(['false'])": "the exit status 1",
         "Path('/none').exists": "add the parentheses",
-        "Path('/none')": "path.exists()",
+        "[True, False]": "a list",
+        "(process := subprocess.Popen(['true']), process.wait())[0]": "process.poll() is None",
+        "resource.run(['true']).status": "the exit status 0",
         "False, 'it is down'": "a tuple",
         "'False'": "the text 'False'",
         "None": "lacks a return statement",
@@ -121,3 +125,48 @@ def test_the_resource_test_finds_what_a_cluster_would_overlook(tmp_path, monkeyp
     monkeypatch.setattr(resource_tester, "NOTICE_S", 1.5)
     outcome = tried(tmp_path, STATE + text)
     assert words in "; ".join(troubles(outcome).values()), outcome
+
+
+@pytest.mark.parametrize(
+    ("answer", "warns"),
+    [
+        ("state", True),
+        ("(True, 'it answers')", True),
+        ("[True, True]", True),
+        ("resource.run(['true'])", True),
+        ("subprocess.run(['true'])", True),
+        ("subprocess.Popen(['sleep', '1000'])", True),
+        ("resource.start_process(['sleep', '1000'])", True),
+        ("re.match('o', 'ok')", False),
+        ("'running'", False),
+        ("[4711]", False),
+        ("{'pid': 4711}", False),
+    ],
+)
+def test_an_object_that_stands_for_health_passes_with_at_most_one_warning(driver, tmp_path, answer, warns):
+    calls = tmp_path / "calls"
+    text = f"""import re, subprocess
+def is_alive(resource):
+    with open({str(calls)!r}, "a") as file:
+        file.write("x")
+    return {answer} if state.exists() else None
+"""
+    resource = spec("r", "Generic Script", **values(tmp_path, STATE + text))
+    report = driver.online(replace(resource, is_alive_interval_ms=50))
+    assert ResourceState.ONLINE is report.state, report.detail
+    wait_until(lambda: len(calls.read_text()) >= 3)
+    driver.send(TakeOffline(resource=resource.resource, epoch=1))
+    assert ResourceState.OFFLINE is driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).state
+
+    logged = [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
+    assert int(warns) == sum("counts as alive" in line for line in logged)
+
+
+def test_the_resource_test_accepts_a_path_only_if_the_check_can_fail(tmp_path, monkeypatch):
+    monkeypatch.setattr(resource_tester, "POLLS_S", 0.1)
+    checks = "is_alive = looks_alive = lambda resource: state"
+    outcome = tried(tmp_path, f"{STATE}{checks} if state.exists() else None")
+    assert outcome.good, troubles(outcome)
+    assert "is_alive of the script returns a path" in "; ".join(outcome.said)
+
+    assert "although everything was stopped" in "; ".join(troubles(tried(tmp_path, STATE + checks)).values())
