@@ -51,8 +51,9 @@ class AgentActions:
         count = max(resource.instances, resource.copies, resource.instance)
         self.meta = parse_meta_attributes(agent, resource.properties.get(META_ATTRIBUTES), count)
         self.link = connect(resource.run_folder)
+        on_loopback = clones.is_loopback_address(agent.type, self.metadata.with_declared_names(parameters))
         self.environment = {
-            **clones.meta_environment(self.meta, count, resource.instance),
+            **clones.meta_environment(self.meta, count, 0 if on_loopback else resource.instance),
             **(self.link.environment if self.link is not None else {}),
         }
         self._common = self.environment

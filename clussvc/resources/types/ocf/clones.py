@@ -7,6 +7,7 @@ others read. Here the replicated log records the primary, and each replica gets 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from pathlib import Path
 
 from clussvc.linux.files import replace_file
@@ -15,6 +16,14 @@ from clussvc.model.resources.node_attributes import SCORE_PREFIX
 from clussvc.model.resources.ocf_agents import NO_SCORE, parse_score
 from clussvc.model.resources.replicas import Primary
 from clussvc.resources.types.ocf.meta_attributes import MetaAttributes
+
+
+def is_loopback_address(agent: str, parameters: Mapping[str, str]) -> bool:
+    """Return whether the agent adds an address to ``lo``, as every node does for direct routing or anycast.
+
+    Such an agent gets no clone variables. With them, IPaddr2 would divide the clients with iptables' CLUSTERIP.
+    """
+    return agent in ("IPaddr", "IPaddr2") and parameters.get("nic", "").partition(":")[0] == "lo"
 
 
 def meta_environment(meta: MetaAttributes, instances: int, number: int) -> dict[str, str]:

@@ -17,6 +17,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.resources.sdk.validation import call_check
 from clussvc.resources.types.ocf import clones, crm_shims
+from clussvc.resources.types.ocf.program import find_agent
 from tests.adapters.resources.conftest import spec
 from tests.adapters.resources.types.ocf import test_ocf_agent
 from tests.adapters.resources.types.ocf.test_ocf_agent import TYPE, metadata, needs_agents
@@ -188,3 +189,19 @@ def test_needed_notifications_cannot_be_disabled_even_where_the_agent_is_missing
 def test_an_instance_limit_is_named_only_if_it_is_exceeded(agent, driven, instances, remedy):
     resource = spec("db", "OCF Agent", **agent(PROMOTABLE), MetaAttributes=("promoted-max=2",))
     assert remedy in driven.online(replace(resource, instances=instances)).detail
+
+
+@pytest.mark.parametrize(
+    ("name", "nic", "is_clone"),
+    [("IPaddr2", "lo", False), ("IPaddr", "lo:0", False), ("IPaddr2", "eth0", True), ("Other", "lo", True)],
+)
+def test_an_address_on_the_loopback_interface_is_not_a_clone(agent, driven, tmp_path, name, nic, is_clone):
+    declared = metadata(parameters='<parameter name="nic"><content type="string"/></parameter>')
+    values = agent(declared, start='env >"$OCF_RESKEY_state"')
+    original = find_agent(values["Agent"])
+    renamed = replace(original, type=name)
+    original.path.rename(renamed.path)
+    resource = spec("ip#2", "OCF Agent", **{**values, "Agent": str(renamed)}, nic=nic)
+
+    assert ONLINE is driven.online(replace(resource, instance=2, instances=3)).state
+    assert is_clone == ("CRM_meta_clone_max=3" in (tmp_path / "state").read_text())
