@@ -10,7 +10,7 @@ from typing import Any, Final
 from clussvc.groups.reporting.resilience import sites, tolerates_failure
 from clussvc.insight.site_findings import site_warnings
 from clussvc.membership.connectivity import interface_states
-from clussvc.membership.fence_levels import disabled_devices, fence_levels
+from clussvc.membership.fence_levels import disabled_devices, fence_levels, order_questions
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.failures import naming_node
@@ -127,6 +127,8 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
             yield Finding(FAIL, "fencing", f"{node} cannot use {device}: {reason}", f"cluster fence {device} /priv")
     yield from reservation_findings(reachable)
     yield from disabled_device_findings(config)
+    for text, remedy in order_questions(config):
+        yield Finding(WARNING, "fencing", text, remedy)
     fenced = {config.node_name(each.node) for each in config.fence_devices.values()}
     if unfenced := [node for node, facts in reachable.items() if not facts["self_fence"] and node not in fenced]:
         text = f"No fencing is configured for {', '.join(unfenced)}, so a resource that fails to stop cannot be fenced."

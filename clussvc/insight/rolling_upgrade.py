@@ -7,6 +7,7 @@ import re
 from clussvc.groups.planning.drain import drain
 from clussvc.insight.findings import Answers
 from clussvc.insight.present import describe_shutdown
+from clussvc.membership.fence_levels import order_questions
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 
@@ -16,6 +17,12 @@ def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
 
     ``answers`` are the nodes' replies to the query ``release``. A node that does not answer counts as not upgraded.
     """
+    steps = _upgrade_steps(config, answers, now_ms)
+    questions = [line for question in order_questions(config) for line in question]
+    return [*questions, *steps] if steps else []
+
+
+def _upgrade_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
     nodes = [each for each in config.nodes.values() if each.name in answers]
     if down := [each.name for each in nodes if not each.up]:
         return [f"First bring {', '.join(down)} up: only one node should be down at a time."]

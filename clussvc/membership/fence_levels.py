@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 import itertools
+import shlex
 from collections.abc import Iterator
+from typing import Final
 
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import NodeId
+
+FENCE_TOGETHER: Final = "FenceTogether"
+"""A node's private property that names the devices that share an Order on purpose. Fencing itself ignores it."""
+
+
+def _all_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
+    return [tuple(level) for _, level in itertools.groupby(config.fence_devices_of(node), lambda each: each.order)]
 
 
 def fence_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
     """Return a node's usable levels in the order in which they are tried: those without a disabled device."""
-    levels = (tuple(level) for _, level in itertools.groupby(config.fence_devices_of(node), lambda each: each.order))
-    return [level for level in levels if all(device.enabled for device in level)]
+    return [level for level in _all_levels(config, node) if all(device.enabled for device in level)]
 
 
 def verified_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
@@ -40,3 +48,36 @@ def requirement_warnings(config: Config) -> Iterator[str]:
             f"{names} cannot be fenced because of disabled fence devices, so with FencingRequired=1 no group fails "
             "over from there. Test and enable the devices."
         )
+
+
+def confirmed_names(node: Node) -> set[str]:
+    """Return the case-folded device names in the node's private property FenceTogether."""
+    for name, value in node.private.items():
+        if name.casefold() == FENCE_TOGETHER.casefold():
+            return _names_in(",".join(value) if isinstance(value, tuple) else str(value))
+    return set()
+
+
+def _names_in(text: str) -> set[str]:
+    return {name.strip().casefold() for name in text.split(",")} - {""}
+
+
+def order_questions(config: Config) -> Iterator[tuple[str, str]]:
+    """Yield a warning and its remedy for each level of several devices that the administrator has not confirmed."""
+    for node in config.nodes.values():
+        shared = [level for level in _all_levels(config, node.id) if len(level) > 1]
+        all_names = ",".join(device.name for level in shared for device in level)
+        for level in shared:
+            names = ", ".join(device.name for device in level)
+            if _names_in(names) <= confirmed_names(node):
+                continue
+            warning = (
+                f"Fence devices {names} have the same Order ({level[0].order}), so all of them must succeed to fence"
+                f" {node.name}. Up to release 0.2.0, one was enough."
+            )
+            remedy = (
+                "If they are fallbacks, give each its own Order with 'cluster fence NAME /prop Order=N'. If all are"
+                " needed, as for redundant power feeds, confirm that with:"
+                f" cluster node {node.name} /priv {FENCE_TOGETHER}={shlex.quote(all_names)}"
+            )
+            yield warning, remedy

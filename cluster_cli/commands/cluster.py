@@ -152,6 +152,13 @@ def _level(data: Any) -> str:
 def _upgrade(session: Session) -> Screen:
     data = session.call("Cluster", "version")
     if data.get("level", 0) < data.get("level_max", 0):
+        # Nodes of earlier releases lack the query.
+        warnings = session.call("Fence", "order_warnings") if data["level_max"] >= 3 else []
+        if session.whatif:
+            for warning in warnings:
+                session.note(warning)
+        else:
+            session.accept_risks(warnings)
         session.change("Cluster", "upgrade")
         data = session.call("Cluster", "version")
         return common.done(f"The cluster is now at functional level {data['level']}.")

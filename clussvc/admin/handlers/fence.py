@@ -20,6 +20,7 @@ from clussvc.global_update.result import Accepted, Result
 from clussvc.global_update.secret_values import wholly_secret
 from clussvc.global_update.updates import Update
 from clussvc.health.two_nodes import tie_warnings
+from clussvc.membership.fence_levels import order_questions
 from clussvc.model import reports
 from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
@@ -49,6 +50,11 @@ class FenceHandler(Handler):
         """Return the agent parameters, with secrets masked."""
         devices = [self.device(name)] if name else self.config.fence_devices.values()
         return [line for device in devices for line in private_rows(self.config, device, device.name)]
+
+    @query()
+    def order_warnings(self) -> list[str]:
+        """Return warnings about devices that share an Order and are not named in their node's ``FenceTogether``."""
+        return [f"{text} {remedy}" for text, remedy in order_questions(self.config)]
 
     @query(Role.ADMINISTRATOR)
     def agents(self) -> list[str]:

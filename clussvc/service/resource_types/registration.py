@@ -3,6 +3,9 @@
 When the node becomes a member, a background thread lists the installed types. It registers newer declarations of
 built-in types, and reports the cluster's types that are missing here, so that no group is placed on a node that cannot
 run it. It runs again whenever the cluster's types change.
+
+Registration erases the evidence that the cluster comes directly from release 0.2.0, so the fence devices of that
+release are migrated first.
 """
 
 from __future__ import annotations
@@ -13,10 +16,11 @@ from typing import Final
 
 import structlog
 
-from clussvc.global_update.updates import RegisterType, ReportMissingTypes, Update
-from clussvc.model.config import Config
+from clussvc.global_update.fence_fallbacks import keep_fallbacks
+from clussvc.global_update.updates import Batch, RegisterType, ReportMissingTypes, Update
+from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import NodeId
+from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
 
@@ -43,6 +47,7 @@ class TypeRegistrar:
         self._config = config
         self._execute = execute
         self._seen: tuple[Mapping[str, object] | None, int] = (None, 0)
+        self._first_devices: Mapping[FenceDeviceId, FenceDevice] | None = None
         self._wake = threading.Event()
         self._stopping = False
         self._thread = threading.Thread(target=self._run, name="types", daemon=True)
@@ -58,6 +63,8 @@ class TypeRegistrar:
 
     def update_config(self, config: Config) -> None:
         """Schedule a run if the types or this node's incarnation have changed. Does not block."""
+        if self._first_devices is None:
+            self._first_devices = config.fence_devices
         own = config.nodes.get(self._node)
         incarnation = own.incarnation if own is not None and own.up else 0
         # The mappings of a configuration are never changed in place.
@@ -84,6 +91,8 @@ class TypeRegistrar:
         installed, broken = self._installed()
         for name, reason in broken.items():
             log.warning("type.broken", type=name, because=reason)
+        if not broken and not self._migrate_fence_devices(installed):
+            return False
         config = self._config()
         updates: list[Update] = []
         for each in installed:
@@ -103,3 +112,20 @@ class TypeRegistrar:
             updates.append(ReportMissingTypes(node=self._node, types=missing))
         refusals = [self._execute(update) for update in updates]
         return all(refusal is None or refusal.code == "type-refused" for refusal in refusals)
+
+    def _migrate_fence_devices(self, installed: tuple[TypeDeclaration, ...]) -> bool:
+        """Keep the fallback devices of release 0.2.0 as fallbacks. Returns False if that must be retried."""
+        if keep_fallbacks(self._config(), installed) is None:
+            return True
+        # An empty entry brings this node's configuration up to date.
+        if self._execute(Batch(updates=())) is not None:
+            return False
+        config = self._config()
+        update = keep_fallbacks(config, installed)
+        # Devices that changed since this service started may have been configured through it, with the new meaning.
+        if update is None or config.fence_devices != self._first_devices:
+            return True
+        refusal = self._execute(update)
+        if refusal is None:
+            log.warning("fence.renumbered", because="devices with the same Order were fallbacks in release 0.2.0")
+        return refusal is None or refusal.code not in ("no-quorum", "outcome-unknown")
