@@ -81,7 +81,7 @@ CLUSTER = ObjectSpec(
             modifier=True,
             argument_help=":SECONDS",
             help="With /addnodes: how long the tokens are valid; an hour by default.",
-        ).of("addnodes", excludes=("nodes",)),
+        ).of("addnodes", excludes=("nodes",), harmless_with=("addnodes",)),
         OptionSpec(
             name="rename",
             aliases=("ren",),
@@ -98,7 +98,7 @@ CLUSTER = ObjectSpec(
         action("sessions", "", "Show who is signed in to the web console, on all nodes.")._replace(read_only=True),
         action("endsession", ":ID|NAME", "End a console session, or all sessions and links of a user."),
         action("list", "[:DOMAIN]", "List the clusters that this account can reach; the domain is ignored.")._replace(
-            read_only=True
+            read_only=True, may_be_empty=True
         ),
         action("update", "", "Show the nodes' releases and the next step of a rolling upgrade.")._replace(
             read_only=True
@@ -215,7 +215,7 @@ CLUSTER = ObjectSpec(
             "apply", "restore", harmless=True
         ),
         OptionSpec(name="yes", modifier=True, help="Do not ask for confirmation.").of(
-            "apply", "restore", "undo", "shutdown", "rebalance", harmless=True
+            "apply", "restore", "undo", "shutdown", "rebalance", "upgrade", harmless=True
         ),
         *secret_options("quorumresource"),
         *(each._replace(aliases=("test",)) if each is WHAT_IF else each for each in COMMON),
