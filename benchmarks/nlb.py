@@ -38,6 +38,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.support.machine import machine
+from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
 from tests.lab.nlb_farm import VIP, Farm, open_farm
 
@@ -152,7 +153,7 @@ def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as directory,
         Lab(directory=Path(directory), nodes=4) as lab,
     ):
-        farm = open_farm(lab, arguments.profile, ("NODE1", "NODE2", "NODE3", "NODE4"), affinity="Single")
+        farm = open_farm(Cluster(lab), arguments.profile, ("NODE1", "NODE2", "NODE3", "NODE4"), affinity="Single")
         farm.wait_converged("NODE1", "NODE2", "NODE3", "NODE4")
         for number in range(arguments.rounds):
             for fault in arguments.faults:

@@ -14,7 +14,7 @@ from clussvc.model.errors import ClusterError
 from cluster_cli.lab.lab import Node
 from tests import preloaded
 
-pytest_plugins = ("tests.parallel",)
+pytest_plugins = ("tests.tiers.selection", "tests.tiers.isolation", "tests.tiers.recording")
 gc.set_threshold(20_000, 10, 10)
 
 # Examples have no deadline, because their duration depends on the load of the machine. Every run draws the same
@@ -68,33 +68,3 @@ def _own_control_group() -> Iterator[None]:
 def rewrite(request: pytest.FixtureRequest) -> bool:
     """Whether ``--rewrite`` was given."""
     return bool(request.config.getoption("--rewrite"))
-
-
-class FailureLines:
-    """Plugin that prints one line for each failure when it happens, and repeats these lines at the very end.
-
-    The full reports appear only after the last test, and are so long that the tail of a log names no test.
-    """
-
-    def __init__(self, reporter: pytest.TerminalReporter) -> None:
-        self._reporter = reporter
-        self._lines: list[str] = []
-
-    @pytest.hookimpl(trylast=True)
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if report.failed:
-            crash = getattr(report.longrepr, "reprcrash", None)
-            cause = f"{os.path.basename(crash.path)}:{crash.lineno}: {crash.message}" if crash else str(report.longrepr)
-            self._lines.append(f"FAILED in {report.when}: {report.nodeid} {' '.join(cause.split())[:600]}")
-            self._reporter.write_line(f"\n{self._lines[-1]}")
-
-    def pytest_unconfigure(self) -> None:
-        # An error in a shared fixture repeats for many tests, so the first failures go last.
-        for line in reversed(self._lines):
-            self._reporter.write_line(line)
-
-
-def pytest_sessionstart(session: pytest.Session) -> None:
-    plugins = session.config.pluginmanager
-    if not hasattr(session.config, "workerinput") and (reporter := plugins.get_plugin("terminalreporter")):
-        plugins.register(FailureLines(reporter))

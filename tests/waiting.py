@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from cluster_cli.lab.lab import WaitTimeout
+
 LIMIT_S = 60.0
 """Default timeout. It is generous because the host may be busy, and it only expires in a test that fails anyway."""
 
@@ -15,7 +17,8 @@ def wait_until(holds: Callable[[], object], what: str = "the condition is true",
     """Poll until the condition is true. On timeout, fail with the description ``what``."""
     deadline_s, polled_s = time.monotonic() + limit_s, time.monotonic()
     while not holds():
-        assert time.monotonic() < deadline_s, f"timed out after {limit_s:g} s waiting until {what}"
+        if time.monotonic() > deadline_s:
+            raise WaitTimeout(f"timed out after {limit_s:g} s waiting until {what}")
         time.sleep(min(max(0.01, 3 * (time.monotonic() - polled_s)), 0.3))  # Poll costly conditions less often.
         polled_s = time.monotonic()
 
@@ -24,8 +27,8 @@ def wait_until(holds: Callable[[], object], what: str = "the condition is true",
 def ahead_of_other_tests(pid: int | str = "self") -> Iterator[None]:
     """Raise the scheduling priority of a process's session, for work that must meet a deadline of the product.
 
-    Linux divides processor time among sessions before it considers process priorities, and each part of script/test is
-    a session.
+    Linux divides processor time among sessions before it considers process priorities, and each worker of script/test
+    is a session.
     """
     share = Path(f"/proc/{pid}/autogroup")
     with contextlib.ExitStack() as stack:

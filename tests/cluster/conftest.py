@@ -1,11 +1,13 @@
 """Shared cluster fixtures: one formed cluster for all modules that can use it, reset before each test.
 
-Forming a cluster costs more than most tests. Tests must therefore leave an intact cluster of the same three nodes. A
-module that changes the quorum or the log overrides ``formed`` with its own cluster.
+Forming a cluster costs more than most tests. Tests must therefore leave the same three nodes with the same
+configuration, which is checked after each test and each module. A module that changes the quorum or the log
+overrides ``formed`` with its own cluster.
 """
 
 from __future__ import annotations
 
+import difflib
 import os
 import tempfile
 from collections.abc import Iterator
@@ -13,9 +15,14 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
+import yaml
 
+from clussvc.admin.client import connect
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, missing_programs
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
+from tests.tiers.recording import lab_directories
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -34,7 +41,9 @@ def mark_machines(items: list[pytest.Item], here: Path) -> None:
 
 def short_directory() -> tempfile.TemporaryDirectory[str]:
     """Create a temporary directory on disk whose path is short enough for Unix sockets."""
-    return tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
+    made = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
+    lab_directories.append(Path(made.name))
+    return made
 
 
 @pytest.fixture(scope="module")
@@ -48,8 +57,8 @@ def directory() -> Iterator[Path]:
 def three_nodes(directory: Path) -> Iterator[Cluster]:
     """Form a three-node cluster with the web group on NODE1."""
     with Lab(directory=directory) as lab:
-        cluster = Cluster(lab)
-        cluster.form("loopback")
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_LEASE)
         cluster.create_web_group(failback=True)
         yield cluster
 
@@ -71,6 +80,17 @@ class SharedCluster:
         self._cluster = None
         self._stack.close()
 
+    def configuration(self) -> list[str]:
+        """Undo all faults, and return the lines of everything that an administrator has configured."""
+        self.get().repair()
+        self.get().wait_caught_up()
+        with connect(socket_path=str(self.get().lab[1].socket)) as client:
+            return yaml.safe_dump(client.call("Configuration", "export", False)).splitlines()
+
+    def check_unchanged(self, before: list[str]) -> None:
+        difference = "\n".join(difflib.unified_diff(before, self.configuration(), "before", "after", lineterm=""))
+        assert not difference, f"the shared cluster was left changed:\n{difference}"
+
 
 _SHARED = SharedCluster()
 
@@ -87,15 +107,32 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 @pytest.fixture(scope="session")
 def shared_cluster() -> Iterator[SharedCluster]:
-    """The holder of the shared cluster. ``tests/parallel.py`` groups the files that use this fixture."""
+    """The holder of the shared cluster. ``tests/tiers/selection.py`` groups the files that use this fixture."""
     yield _SHARED
     _SHARED.close()
 
 
 @pytest.fixture(scope="module")
-def formed(shared_cluster: SharedCluster) -> Cluster:
-    """The shared cluster. A module that needs its own overrides this fixture."""
-    return shared_cluster.get()
+def formed(shared_cluster: SharedCluster, request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """The shared cluster, which is replaced after a failure. A module that needs its own overrides this fixture."""
+    failures = request.session.testsfailed
+    with ExitStack() as unless_intact:
+        unless_intact.callback(shared_cluster.close)
+        before = shared_cluster.configuration()
+        yield shared_cluster.get()
+        if request.session.testsfailed == failures:
+            shared_cluster.check_unchanged(before)
+            unless_intact.pop_all()
+
+
+@pytest.fixture(autouse=True)
+def _shared_cluster_is_left_unchanged(request: pytest.FixtureRequest) -> Iterator[None]:
+    """A test that has failed is not checked, because it had no chance to clean up."""
+    failures = request.session.testsfailed
+    before = _SHARED.configuration() if "shared_cluster" in request.fixturenames else None
+    yield
+    if before and request.session.testsfailed == failures:
+        _SHARED.check_unchanged(before)
 
 
 @pytest.fixture

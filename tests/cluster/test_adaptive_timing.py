@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.hiccups import paused
 from cluster_cli.lab.lab import Lab, eventually
+from tests.cluster.consistent import ConsistentCluster
 
 PAUSE_S = 0.5
 
@@ -22,7 +22,7 @@ def lab(directory: Path) -> Iterator[Lab]:
 
 
 def test_a_pause_is_reported_and_lengthens_the_lease(lab: Lab) -> None:
-    cluster, (first, second) = Cluster(lab), lab.nodes
+    cluster, (first, second) = ConsistentCluster(lab), lab.nodes
     cluster.form("auto")
     exported = lab.directory / "cluster.yaml"
     exported.write_text(cluster.command("/export"))

@@ -14,8 +14,9 @@ from typing import Final
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, OTHER_NETWORK, Lab, Node, environment, eventually
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 from tests.lab.nlb_farm import CLIENTS, MANY_ADDRESSES, ROUTE, SERVER, Farm
 
 OUTSIDE: Final = f"{NETWORK}.210"
@@ -45,7 +46,7 @@ class Pair:
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
-        self.cluster = Cluster(lab)
+        self.cluster = ConsistentCluster(lab)
         self.farm = Farm(self.cluster)
         self._server = lab.add_machine("server")
         lab.plug("ps", self._server, address=SERVER_ADDRESS, mac="02:77:00:00:01:ff", network=1)
@@ -62,7 +63,7 @@ class Pair:
     def set_up(self) -> None:
         """Form the cluster, and configure the firewalls and the two load-balanced sides."""
         lab, cluster = self.lab, self.cluster
-        cluster.form("loopback")
+        cluster.form(LONG_LEASE)
         lab.client_ip(
             MANY_ADDRESSES,
             f"route add {OTHER_NETWORK}.0/24 via {OUTSIDE}",

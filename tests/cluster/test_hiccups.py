@@ -9,17 +9,18 @@ from time import monotonic, sleep
 
 import pytest
 
-from clussvc.model.settings import LOOPBACK
+from clussvc.model.settings import parse_profile
 from cluster_cli.lab import hiccups
 from cluster_cli.lab.cluster import Cluster, GroupState
 from cluster_cli.lab.lab import NETWORK, Node, eventually
+from tests.cluster.timing import LONG_LEASE
 from tests.lab.session_client import SERVER, SessionClient
 
 GROUP = "SESSIONS"
 ADDRESS = f"{NETWORK}.210"
 PORT = 8080
 COMMAND = (*SERVER, str(PORT))
-STALL_S = 1.5 * LOOPBACK.down_after_ms() / 1000
+STALL_S = 1.5 * parse_profile(LONG_LEASE).down_after_ms() / 1000
 
 
 @pytest.fixture

@@ -13,7 +13,9 @@ import pytest
 from clussvc.admin.client import connect
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import OTHER_NETWORK_6, Lab, Node, eventually
+from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.nlb.test_multicast import MANY, heartbeat_increase
+from tests.cluster.timing import LONG_LEASE
 
 HEART, PUBLIC = "Heart", "Public"
 SIX, FOUR = 1, 0
@@ -24,11 +26,11 @@ SIX, FOUR = 1, 0
 def formed(directory: Path) -> Iterator[Cluster]:
     """Three nodes that joined through their IPv6 addresses, which are listed first."""
     with Lab(directory=directory, networks=2, ipv6=True) as lab:
-        cluster = Cluster(lab)
+        cluster = ConsistentCluster(lab)
         for node in lab.nodes[1:]:
             # Block IPv4, so that the join must use IPv6.
             node.mute(FOUR)
-        cluster.form("loopback")
+        cluster.form(LONG_LEASE)
         for node in lab.nodes[1:]:
             node.heal(FOUR)
         cluster.command("net", "Cluster Network 1", f"/ren:{HEART}")

@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.cluster import WORKER, Cluster
-from cluster_cli.lab.lab import CLIENT_ADDRESS, Lab, Node, eventually
+from cluster_cli.lab.lab import CLIENT_ADDRESS, Lab, Node, WaitTimeout, eventually
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 
 PUBLIC, HEART = "Public", "Heart"
 
@@ -19,8 +21,8 @@ PUBLIC, HEART = "Public", "Heart"
 def formed(directory: Path) -> Iterator[Cluster]:
     """Three nodes on two networks. The web group is on NODE1, with its address on the first network."""
     with Lab(directory=directory, networks=2) as lab:
-        cluster = Cluster(lab)
-        cluster.form("loopback")
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_LEASE)
         cluster.create_web_group(failback=False)
         cluster.command("net", "Cluster Network 1", f"/ren:{PUBLIC}")
         cluster.command("net", "Cluster Network 2", f"/ren:{HEART}")
@@ -52,8 +54,8 @@ def wait_states(cluster: Cluster, network: str, *expected: str, on: Node | None 
 
     try:
         eventually(fits, f"{network} is {expected}")
-    except AssertionError as error:
-        raise AssertionError(f"{error}; it is {seen[0]}") from None
+    except WaitTimeout as error:
+        raise WaitTimeout(f"{error}; it is {seen[0]}") from None
 
 
 def everything_works(cluster: Cluster) -> None:

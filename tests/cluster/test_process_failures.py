@@ -13,7 +13,7 @@ import pytest
 
 from cluster_cli.lab.cluster import GROUP, WEB_SERVER, WORKER, Cluster
 from cluster_cli.lab.lab import VIP, Node, eventually
-from tests.cluster.timing import restore_timing
+from tests.cluster.timing import LONG_LEASE, restore_timing
 
 
 @pytest.mark.parametrize("program", [WEB_SERVER, WORKER])
@@ -95,6 +95,7 @@ def test_the_state_outlives_the_crash_of_all_machines(cluster: Cluster) -> None:
 
     assert before == configuration(cluster, on=cluster.lab[1])
     assert "survives" in cluster.command("group", GROUP, "/prop")
+    cluster.command("group", GROUP, "/prop:FailoverThreshold,Description", "/usedefault")
 
 
 def test_a_second_service_on_the_same_data_is_refused(cluster: Cluster) -> None:
@@ -120,13 +121,10 @@ def shows(cluster: Cluster, node: Node, profile: str) -> bool:
 
 
 def test_the_timing_profile_is_changed_while_everything_runs(cluster: Cluster) -> None:
-    """Switching to a slower profile and back restarts no process, declares no node down, and causes no election.
-
-    No profile faster than ``loopback`` is tested, because other tests keep the host busy.
-    """
+    """Switching to a slower profile and back restarts no process, declares no node down, and causes no election."""
     first, second, _ = cluster.lab.nodes
     server, leader = cluster.process(first, WEB_SERVER), cluster.coordinator(first)
-    for profile in ("wan", "loopback"):
+    for profile in ("wan", LONG_LEASE):
         cluster.command("/prop", f"TimingProfile={profile}")
         for node in cluster.lab.nodes:
             eventually(partial(shows, cluster, node, profile), f"{node.name} has {profile}")

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 from cluster_cli.lab.cluster import Cluster, run_cli
 from cluster_cli.lab.lab import Node, eventually
 
+LONG_LEASE = "3000ms"
+"""The profile of every test cluster whose subject is not timing. A busy host does not make it lose a lease."""
 TEMPORARY_REFUSALS = ("try again", "is unreachable; wait until", "gets no heartbeats from", "changed in the meantime")
 """A quorum change is refused while a node has not adopted the last change, or has missed three heartbeats."""
 
@@ -26,22 +26,11 @@ def change_quorum(node: Node, *words: str) -> subprocess.CompletedProcess[str]:
     return results[-1]
 
 
-@contextmanager
-def long_lease(cluster: Cluster) -> Iterator[None]:
-    """Use a long lease in the block, so that a last will arrives before the heartbeat timeout. NODE2 must stay up."""
-    cluster.command("/prop", "TimingProfile=vm")
-    try:
-        cluster.wait_caught_up()
-        yield
-    finally:
-        restore_timing(cluster)
-
-
 def restore_timing(cluster: Cluster) -> None:
-    """Return to the profile ``loopback`` through NODE2, and leave no timing trial running.
+    """Return to ``LONG_LEASE`` through NODE2, and leave no timing trial running.
 
     During the trial of a faster profile, a short fault in a later test would bring the slower one back. A change to a
-    slower profile ends the trial, so this first goes to one that is slightly faster than ``loopback``.
+    slower profile ends the trial, so this first goes to one that is slightly faster than ``LONG_LEASE``.
     """
-    for profile in ("700ms", "loopback"):
+    for profile in ("2900ms", LONG_LEASE):
         cluster.command("/prop", f"TimingProfile={profile}", on=cluster.lab[2])

@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from tests.cluster.timing import LONG_LEASE
+
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 
@@ -82,7 +84,7 @@ NODES = "NODE1 NODE2 NODE3"
 DISK_NEEDS = ("mkfs.ext4", "/dev/loop-control")
 DISK_FILES = {"/dev/disk/by-id/": "/srv/shared/"}
 # The default timing profile declares nodes down when other tests keep the computer busy.
-TOLERANT_TIMING = {"/create /ipaddr:": "/create /profile:loopback /ipaddr:"}
+TOLERANT_TIMING = {"/create /ipaddr:": f"/create /profile:{LONG_LEASE} /ipaddr:"}
 # Without systemd, Generic Service runs the init script of the same name.
 MYAPP = run(NODES, "install $FILES/myapp /etc/init.d/")
 HAPROXY = {

@@ -12,8 +12,10 @@ import tempfile
 import time
 from pathlib import Path
 
+from cluster_cli.lab.lab import WaitTimeout
 from tests.guides.catalog import Guide
 from tests.guides.markup import Checks, Step, parse
+from tests.tiers.recording import lab_directories
 
 ROOT = Path(__file__).resolve().parents[2]
 FILES = Path(__file__).with_name("files")
@@ -109,6 +111,7 @@ class Runner:
 
     def _open(self) -> None:
         self._directory = Path(tempfile.mkdtemp(prefix="guide-"))
+        lab_directories.append(self._directory)
         self._directory.chmod(0o755)  # Servers run under their own accounts.
         # A lab outlives its caller. This process removes it when its input ends, also if the tests are killed.
         script = f'read -r _; if [ -e "$CLUSSVC_LAB" ]; then {shlex.join(LAB)} down || exit; fi; rm -r "$0"'
@@ -148,7 +151,8 @@ class Runner:
             time.sleep(pause_s)
             pause_s = min(pause_s * 1.5, 3.0)
         print(output, end="")
-        assert not problem, f"{where}: {problem}\n$ {command}\n{output}"
+        if problem:
+            raise (WaitTimeout if checks.wait else AssertionError)(f"{where}: {problem}\n$ {command}\n{output}")
         self._saved |= {word: re.search(pattern, output, re.MULTILINE)[1] for word, pattern in checks.save}
 
     def _shell(self, machine: str) -> Shell:

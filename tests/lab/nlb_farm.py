@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from cluster_cli.lab.cluster import Cluster
-from cluster_cli.lab.lab import CLIENT_ADDRESS, NETWORK, Holder, Lab, Node, environment, eventually
+from cluster_cli.lab.lab import CLIENT_ADDRESS, NETWORK, Holder, Node, WaitTimeout, environment, eventually
 from cluster_cli.nlb_main import execute
 
 VIP: Final = f"{NETWORK}.210"
@@ -94,9 +94,9 @@ class Farm:
 
         try:
             eventually(converged, "converged", timeout_s=60)
-        except AssertionError:
+        except WaitTimeout:
             logs = "\n".join(node.tail() for node in self.lab.nodes)
-            raise AssertionError(f"{names} do not converge: {seen}\n{logs}") from None
+            raise WaitTimeout(f"{names} do not converge: {seen}\n{logs}") from None
         # A Generic Application is online as soon as its process exists.
         eventually(lambda: not any(_server_is_starting(self.lab.named(name)) for name in names), "the servers listen")
 
@@ -220,9 +220,9 @@ MANY_ADDRESSES: Final = "route add local 10.79.0.0/16 dev lo"
 """Route that makes the whole network local to the client machine, so that each client has its own address."""
 
 
-def open_farm(lab: Lab, profile: str, hosts: Sequence[str], affinity: str = "None") -> Farm:
+def open_farm(cluster: Cluster, profile: str, hosts: Sequence[str], affinity: str = "None") -> Farm:
     """Form a cluster of all machines, and bring a load-balanced group online with a backend server on each host."""
-    cluster = Cluster(lab)
+    lab = cluster.lab
     cluster.form(profile)
     lab.client_ip(MANY_ADDRESSES)
     for node in lab.nodes:

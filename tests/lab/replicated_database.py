@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from cluster_cli.lab.cluster import Cluster
-from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, eventually, signal_all
+from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, WaitTimeout, eventually, signal_all
 from tests.lab.commit_client import PROGRAMS, RULE, TABLE, CommitClient, as_postgres, run_query
 
 GROUP: Final = "SQL"
@@ -48,9 +48,9 @@ class Database:
 
     address = ADDRESS
 
-    def __init__(self, lab: Lab, *, small_disks: bool = False) -> None:
+    def __init__(self, lab: Lab, *, small_disks: bool = False, cluster: Cluster | None = None) -> None:
         """With ``small_disks``, each node gets a separate file system that can be filled."""
-        self.cluster = Cluster(lab)
+        self.cluster = cluster or Cluster(lab)
         self.lab = lab
         self._small = small_disks
         self._clients = 0
@@ -136,8 +136,8 @@ class Database:
 
         try:
             eventually(matches, f"the nodes in sync are {[node.name for node in nodes]}", timeout_s=SETTLE_TIMEOUT_S)
-        except AssertionError as error:
-            raise AssertionError("\n".join([str(error), *(node.tail() for node in self.lab.nodes)])) from None
+        except WaitTimeout as error:
+            raise WaitTimeout("\n".join([str(error), *(node.tail() for node in self.lab.nodes)])) from None
 
     def settle(self) -> None:
         """Clear the failure counts, and wait until all nodes are up and in sync."""

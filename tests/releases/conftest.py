@@ -10,5 +10,5 @@ __all__ = ["directory"]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark all tests in this directory as needing namespaces."""
-    mark_machines(items, Path(__file__).parent)
+    """Mark the tests that have a lab as needing namespaces."""
+    mark_machines([item for item in items if "directory" in item.fixturenames], Path(__file__).parent)

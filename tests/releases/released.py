@@ -26,6 +26,8 @@ class Release(NamedTuple):
 
 
 RELEASES = (Release("0.1.0", "fab5760", 0), Release("0.2.0", "9b6ec63", 1), Release("0.3.0", "6322860a", 2))
+LONG_PROFILE = "wan"
+"""The only timing profile with a long lease that every release knows."""
 
 _BUILD = "import setuptools; setuptools.setup()"
 

@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import Lab, eventually
+from tests.cluster.consistent import ConsistentCluster
 from tests.lab.nlb_farm import open_farm
-from tests.releases.released import RELEASES, released
+from tests.releases.released import LONG_PROFILE, RELEASES, released
 
 HOSTS = ("NODE1", "NODE2", "NODE3")
 
@@ -19,7 +20,7 @@ def test_hosts_of_both_releases_share_the_clients(directory: Path, release) -> N
     with Lab(directory=directory / release.version, nodes=3) as lab:
         for node in lab.nodes:
             node.release = released(release.commit)
-        farm = open_farm(lab, "loopback", HOSTS)
+        farm = open_farm(ConsistentCluster(lab), LONG_PROFILE, HOSTS)
         farm.wait_converged(*HOSTS)
         lab[1].crash()
         lab[1].release = None

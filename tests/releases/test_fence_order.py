@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import connect
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
-from tests.releases.released import RELEASES, released
+from tests.cluster.consistent import ConsistentCluster
+from tests.releases.released import LONG_PROFILE, RELEASES, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 COMMITS = {each.level: each.commit for each in RELEASES}
@@ -27,8 +27,8 @@ def test_only_a_direct_upgrade_renumbers_devices(directory: Path, via_0_3_0: boo
     with Lab(directory=directory / f"order{via_0_3_0:d}") as lab:
         for node in lab.nodes:
             node.release = released(COMMITS[1])
-        cluster = Cluster(lab)
-        cluster.form("wan")
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_PROFILE)
         for name in ("FEED 1", "FEED 2"):
             cluster.command("fence", name, "/create", f"/node:{lab[1].name}", f"/agent:{agent}")
         cluster.command("node", lab[1].name, "/priv", "FenceTogether=FEED 1,FEED 2")

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
-from tests.releases.released import RELEASES, released
+from tests.cluster.consistent import ConsistentCluster
+from tests.releases.released import LONG_PROFILE, RELEASES, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 
@@ -17,8 +17,8 @@ def test_each_release_works_with_the_other_as_disk_owner(directory: Path, releas
     with Lab(directory=directory / release.version, nodes=2) as lab:
         old, new = lab.nodes
         old.release = new.release = released(release.commit)
-        cluster = Cluster(lab)
-        cluster.form("loopback", quorum=str(lab.directory / "quorum.disk"))
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_PROFILE, quorum=str(lab.directory / "quorum.disk"))
         replace_release(cluster, new, None)
         cluster.wait_all_up()
         cluster.command("group", "OLD-OWNER", "/create", on=new)

@@ -14,7 +14,8 @@ from clussvc.model.levels import LEVEL_MAX
 from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
 from cluster_cli.lab.probe import longest_gap
-from tests.releases.released import RELEASES, Release, released
+from tests.cluster.consistent import ConsistentCluster
+from tests.releases.released import LONG_PROFILE, RELEASES, Release, released
 
 GAP_S_MAX = 5.0
 """A planned move takes some tenths of a second, or more on a busy host. Waiting for a lease or a person takes
@@ -39,8 +40,8 @@ def cluster(directory: Path, old: Path) -> Iterator[Cluster]:
     with Lab(directory=directory / old.name) as lab:
         for node in lab.nodes:
             node.release = old
-        made = Cluster(lab)
-        made.form("loopback")
+        made = ConsistentCluster(lab)
+        made.form(LONG_PROFILE)
         made.create_web_group(failback=False)
         made.command("group", GROUP, "/prop", "Description=made before the upgrade")
         yield made

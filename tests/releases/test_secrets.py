@@ -7,9 +7,9 @@ import zipfile
 import pytest
 
 from clussvc.admin.client import CommandRefused, connect
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
-from tests.releases.released import released
+from tests.cluster.consistent import ConsistentCluster
+from tests.releases.released import LONG_PROFILE, released
 
 SECOND = "9b6ec63"
 TALKATIVE = """
@@ -28,7 +28,7 @@ def test_stored_and_printed_secrets_are_redacted(directory, tmp_path):
     script, received = directory / "talkative.py", directory / "hook.json"
     script.write_text(TALKATIVE)
     with Lab(directory=directory / "lab", nodes=1) as lab:
-        cluster, node = Cluster(lab), lab[1]
+        cluster, node = ConsistentCluster(lab), lab[1]
 
         def fail_once():
             known = node.log.read_text().count("the server refuses")
@@ -37,7 +37,7 @@ def test_stored_and_printed_secrets_are_redacted(directory, tmp_path):
             cluster.command("res", "APP", "/offline", "/wait:30")
 
         node.release = released(SECOND)
-        cluster.create("loopback", "majority")
+        cluster.create(LONG_PROFILE, "majority")
         cluster.command("group", "G", "/create")
         values = (f"ScriptFilepath={script}", "Password=hunter-one", "Licence=hunter-two", "Url=ftp://a:hunter-three@h")
         cluster.command("res", "APP", "/create", "/group:G", "/type:Generic Script", "/priv", *values)

@@ -1,4 +1,4 @@
-"""A 0.2.0 cluster with PostgreSQL replicas and a file server is upgraded under load, and loses no write."""
+"""An older cluster with PostgreSQL replicas and a file server is upgraded under load, and loses no write."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ import pytest
 
 from clussvc.model.levels import LEVEL_MAX
 from cluster_cli.lab.lab import NETWORK, Lab, environment, eventually
+from tests.cluster.consistent import ConsistentCluster
 from tests.lab.commit_client import PROGRAMS, PgbenchLoad
 from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
-from tests.releases.released import RELEASES, released
+from tests.releases.released import LONG_PROFILE, RELEASES, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 pytestmark = pytest.mark.skipif(
@@ -68,9 +69,9 @@ def test_upgrade_node_by_node_and_then_to_the_newest_level(directory, release):
     with Lab(directory=directory / release.version) as lab:
         for node in lab.nodes:
             node.release = released(release.commit)
-        database = Database(lab)
+        database = Database(lab, cluster=ConsistentCluster(lab))
         cluster = database.cluster
-        cluster.form("loopback")
+        cluster.form(LONG_PROFILE)
         database.create()
         database.wait_in_sync(*lab.nodes)
         make_file_server(cluster)

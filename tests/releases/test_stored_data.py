@@ -6,9 +6,9 @@ import shutil
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
-from tests.releases.released import RELEASES, released
+from tests.cluster.consistent import ConsistentCluster
+from tests.releases.released import LONG_PROFILE, RELEASES, released
 
 
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
@@ -27,9 +27,9 @@ def old(directory, request):
 def test_a_single_node_restores_everything_from_its_log(directory, old, kind):
     """The node has no peer and its database is deleted each time, so the log is the only source."""
     with Lab(directory=old / kind, nodes=1) as lab:
-        cluster, node = Cluster(lab), lab[1]
+        cluster, node = ConsistentCluster(lab), lab[1]
         node.release = old
-        cluster.create("loopback", "majority" if kind == "snapshot" else str(lab.directory / "quorum.disk"))
+        cluster.create(LONG_PROFILE, "majority" if kind == "snapshot" else str(lab.directory / "quorum.disk"))
         node.release = None
         made = {f"G{number}" for number in range(12)}
         for name in made:

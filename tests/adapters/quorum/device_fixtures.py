@@ -22,6 +22,7 @@ from tests.adapters.quorum import kernel_target
 from tests.adapters.quorum.fake_disks import KernelDisk, MemoryDisk
 from tests.adapters.quorum.fake_iscsi_target import FakeIscsiTarget, Quirks
 from tests.adapters.quorum.tgt_target import NamespaceDevice, TgtTarget
+from tests.loop_devices import ATTACH_LOOP
 
 SIZE_BYTES = 8 * 1024 * 1024
 Open = Callable[[int], QuorumDevice]
@@ -58,7 +59,7 @@ def initiator(machine: int) -> str:
 
 def loop_over(file: Path) -> str:
     """Attach a new loop device to a file and return its path."""
-    made = subprocess.run(["losetup", "--find", "--show", str(file)], capture_output=True, text=True, check=False)
+    made = subprocess.run([*ATTACH_LOOP, str(file)], capture_output=True, text=True, check=False)
     if made.returncode:
         pytest.skip(f"no loop device can be made here: {made.stderr.strip()}")
     return made.stdout.strip()

@@ -23,6 +23,7 @@ from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
 from clussvc.service.workers.witness import WitnessManager
+from tests.loop_devices import ATTACH_LOOP
 
 SECTOR = bytes(SECTOR_BYTES)
 WRITER = WitnessWriter(node=NodeId(1), boot=1)
@@ -63,7 +64,7 @@ def loop_devices(tmp_path: Path) -> Iterator[list[str]]:
     try:
         for name in ("one", "two"):
             create_file(str(tmp_path / name), 4 * SECTOR_BYTES)
-            words = ["losetup", "--find", "--show", str(tmp_path / name)]
+            words = [*ATTACH_LOOP, str(tmp_path / name)]
             devices.append(subprocess.run(words, capture_output=True, text=True, check=True).stdout.strip())
         yield devices
     finally:

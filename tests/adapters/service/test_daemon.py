@@ -24,6 +24,7 @@ from clussvc.admin.client import connect
 from clussvc.comms.authority import Authority, KeyPair, expiry_of, today
 from cluster_cli.lab.cluster import run_cli
 from tests import preloaded
+from tests.cluster.timing import LONG_LEASE
 from tests.ports import free_port
 
 SLEEP = f"sleep 1000.{os.getpid()}"
@@ -55,7 +56,7 @@ class Machine:
 
     def create(self, name: str = "T") -> subprocess.CompletedProcess[str]:
         return self.clussvc(
-            "create", "--cluster", name, "--profile", "loopback", "--quorum", "majority", *self.options()
+            "create", "--cluster", name, "--profile", LONG_LEASE, "--quorum", "majority", *self.options()
         )
 
     def join(self, token: str) -> subprocess.CompletedProcess[str]:

@@ -13,9 +13,10 @@ import sys
 import pytest
 from playwright.sync_api import expect
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import PREFIX, VIP, Lab, eventually
 from tests.adapters.resources.types.conftest import needs
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 from tests.lab import browser
 from tests.lab.browser import confirm, expect_text, open_page, press, save
 from tests.lab.commit_client import PROGRAMS
@@ -32,8 +33,8 @@ HEADLINE = "main .headline"
 def database(directory):
     """An empty cluster whose machines each have a data directory for a database."""
     with Lab(directory=directory) as lab:
-        made = Database(lab)
-        Cluster(lab).form("loopback")
+        made = Database(lab, cluster=ConsistentCluster(lab))
+        ConsistentCluster(lab).form(LONG_LEASE)
         yield made
 
 

@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 from cluster_cli.lab.lab import Lab, environment, eventually
+from tests.cluster.timing import LONG_LEASE
 
 
 def install(lab):
@@ -40,7 +41,7 @@ def test_validate_create_back_up_and_recover(directory):
         one, two, other = lab.nodes
         install(lab)
         create, hook = (
-            "cluster SHOP /create /nodes:NODE1,NODE2 /profile:loopback /user:a@b /unattend",
+            f"cluster SHOP /create /nodes:NODE1,NODE2 /profile:{LONG_LEASE} /user:a@b /unattend",
             "/etc/clussvc/extensions/x",
         )
         sh(f"printf '#!/bin/sh\\necho $* >>/etc/told; cat /etc/licence' | install -D /dev/stdin {hook}", two)
@@ -65,7 +66,7 @@ def test_validate_create_back_up_and_recover(directory):
         sh(f"echo opens >/etc/app.key; cluster /apply:{directory}/g.yaml /yes; cluster group G /on:NODE1 /wait:60", one)
         eventually(lambda: "NODE1" in sh("cluster res APP /cryptochk", one), "the key is saved")
         (trusted,) = directory.glob("clussvc/**/ca.pem")
-        sh(f"cluster SHOP /backup:{directory}/old.zip; cluster MAIL /create /nodes:NODE3 /profile:loopback")
+        sh(f"cluster SHOP /backup:{directory}/old.zip; cluster MAIL /create /nodes:NODE3 /profile:{LONG_LEASE}")
         authority = "cat /var/lib/clussvc/keys/ca.pem"
         first, of_other = trusted.read_text(), sh(authority, other)
         assert sh("cluster /cluster:SHOP,MAIL /rotatekeys /whatif").count("Nothing was changed") == 2

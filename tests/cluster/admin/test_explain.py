@@ -9,7 +9,7 @@ import shlex
 import signal
 import time
 import zipfile
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from xml.etree import ElementTree
@@ -19,7 +19,6 @@ import pytest
 from clussvc.model.service_log.lines import stamp
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import eventually
-from tests.cluster.timing import long_lease
 from tests.waiting import wait_until
 
 SCRIPT = "def is_alive(resource): return True\nlooks_alive = is_alive\n"
@@ -45,10 +44,9 @@ def service(cluster, name, kind, *values):
 )
 def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster, fault, truth):
     first, second, _ = cluster.lab.nodes
-    with long_lease(cluster) if fault == "kill_service" else nullcontext():
-        then = stamp(time.time_ns() // 1_000_000)
-        getattr(first, fault)()
-        cluster.wait_group(second.name, on=second)
+    then = stamp(time.time_ns() // 1_000_000)
+    getattr(first, fault)()
+    cluster.wait_group(second.name, on=second)
     reported = cluster.command("explain", "WEB", "/last", on=second)
     assert "Node NODE1 went down" in reported and "moved from NODE1 to NODE2" in reported, reported
     assert "Resource WEB IP is online on NODE2" in reported, reported
@@ -132,6 +130,7 @@ def test_explain_links_a_failure_to_a_configuration_change(cluster):
             lambda: "BILLING was down for" in cluster.command("explain", "BILLING", "/last"), "the service is back"
         )
         assert "BILLING was not changed" in cluster.command("explain", "BILLING", "/last")
+        cluster.command("group", "WEB", "/prop:Description", "/usedefault")
 
         cluster.command("res", app, "/priv", "CommandLine=sleeep 1000", "/reason:CHG-17")
         cluster.command("res", app, "/fail")
@@ -215,7 +214,7 @@ def test_stress_is_traced_and_reported_to_the_notification_hook(cluster):
         assert sorted(moves()) == ["NODE1", "NODE2", "NODE3"]
     finally:
         cluster.command("log", "/trace:off")
-        cluster.command("/priv:NotifyProgram,NotifyEvents", "/usedefault")
+        cluster.command("/priv:NotifyProgram,NotifyEvents,ClusterLogTrace", "/usedefault")
     traced = re.findall(r"(NODE\d) DBG .*BringOnline.*DRILL App \(", cluster.command("log"))
     assert traced[-1] == "NODE1" and set(traced[-3:]) == {"NODE1", "NODE2", "NODE3"}
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from clussvc.setup.backup import pack_backup, read_backup
 from cluster_cli.lab.cluster import GROUP, WORKER, run_cli
 from cluster_cli.lab.lab import eventually
-from tests.cluster.timing import long_lease, restore_timing
+from tests.cluster.timing import LONG_LEASE, restore_timing
 from tests.waiting import ahead_of_other_tests
 
 
@@ -98,9 +98,8 @@ def test_key_rotation_disturbs_no_node_or_resource(cluster):
     assert cluster.process(first, WORKER) == worker
     assert "node.down" not in second.log.read_text()[known:]
 
-    with long_lease(cluster):
-        first.kill_service()
-        eventually(lambda: "service on NODE1 exited" in second.log.read_text()[known:], "the last will is accepted")
+    first.kill_service()
+    eventually(lambda: "service on NODE1 exited" in second.log.read_text()[known:], "the last will is accepted")
     refused = run_cli(second.socket, ["/rotatekeys", "/whatif"])
     assert "5037" in refused.stderr and "NODE1: it " in refused.stderr
 
@@ -112,7 +111,7 @@ def test_an_in_place_restart_keeps_resources_running(cluster):
         assert "kept running" in cluster.command("node", "NODE1", "/restart")
     assert "service.resumed" in first.log.read_text()[known:]
     assert (cluster.process(first, WORKER), first.monitors()) == before
-    assert "loopback" in cluster.command("/prop")
+    assert LONG_LEASE in cluster.command("/prop")
     first.kill_monitor()
     eventually(
         lambda: cluster.process(first, WORKER) not in (None, before[0]), "the new service restarts the resources"

@@ -33,7 +33,7 @@ def watched(cluster: Cluster) -> Iterator[Cluster]:
     eventually(lambda: statuses(cluster, "/health") == [200, 200, 200], "every node is healthy")
     yield cluster
     cluster.reset()
-    cluster.command("/priv", "MetricsPort=0")
+    cluster.command("/priv:MetricsPort", "/usedefault")
 
 
 def http_get(cluster: Cluster, node: Node, path: str) -> tuple[int, str]:

@@ -12,6 +12,7 @@ import pytest
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import Lab, environment
 from tests.cluster.admin.test_disaster_recovery import install
+from tests.cluster.timing import LONG_LEASE
 from tests.waiting import wait_until
 
 SCRIPT = """
@@ -121,7 +122,7 @@ def test_the_whole_cluster_stops_cleanly_and_starts_as_it_was(directory):
 
     with Lab(directory=directory, nodes=3) as lab:
         install(lab)
-        sh("cluster SHOP /create /nodes:NODE1,NODE2,NODE3 /profile:loopback")
+        sh(f"cluster SHOP /create /nodes:NODE1,NODE2,NODE3 /profile:{LONG_LEASE}")
         # The slow stop outlasts the lease, so it is cut short unless the idle nodes keep the quorum.
         groups = {"SLOW": resource(directory, StopSeconds=3), "IDLE": resource(directory)}
         groups = {name: {"Resources": {name.title(): each}} for name, each in groups.items()}

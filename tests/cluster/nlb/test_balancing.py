@@ -21,6 +21,8 @@ from clussvc.model.service_log.lines import stamp
 from cluster_cli import nlb_main
 from cluster_cli.lab.cgroups import can_act
 from cluster_cli.lab.lab import NETWORK, Lab, eventually
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 from tests.lab.metrics import METRICS_PORT, metric
 from tests.lab.nlb_farm import FARM, HOST_PROCESS, VIP, Farm, open_farm
 
@@ -39,7 +41,7 @@ CLIENTS: Final = 900
 def formed(directory: Path) -> Iterator[Farm]:
     """Four nodes, of which three are hosts."""
     with Lab(directory=directory, nodes=4) as lab:
-        farm = open_farm(lab, "loopback", HOSTS)
+        farm = open_farm(ConsistentCluster(lab), LONG_LEASE, HOSTS)
         farm.cluster.command("/priv", f"MetricsPort={METRICS_PORT}")
         yield farm
 

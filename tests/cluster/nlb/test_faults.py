@@ -17,6 +17,8 @@ import pytest
 
 from cluster_cli.lab import hiccups
 from cluster_cli.lab.lab import NETWORK, Lab, eventually
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 from tests.lab.nlb_farm import FARM, VIP, Farm, open_farm
 
 HOSTS: Final = ("NODE1", "NODE2", "NODE3")
@@ -42,7 +44,7 @@ print(json.dumps(list(answers.values())))
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Farm]:
     with Lab(directory=directory, nodes=3) as lab:
-        farm = open_farm(lab, "loopback", HOSTS)
+        farm = open_farm(ConsistentCluster(lab), LONG_LEASE, HOSTS)
         farm.nlb("rule", FARM, "add", "All 80 UDP Multiple None")
         yield farm
 

@@ -16,6 +16,8 @@ import pytest
 from clussvc.nlb.config.parameters import VIPS_MAX
 from clussvc.nlb.config.port_rule import RULES_MAX
 from cluster_cli.lab.lab import NETWORK, OTHER_NETWORK, Holder, Lab, eventually
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 from tests.lab.nlb_farm import FARM, MANY_ADDRESSES, VIP, Farm, open_farm
 
 HOSTS: Final = ("NODE1", "NODE2", "NODE3")
@@ -52,7 +54,7 @@ def first_host(site: int) -> str:
 def formed(directory: Path) -> Iterator[tuple[Farm, Holder]]:
     """Three hosts with two interfaces each, and another client machine on the second network."""
     with Lab(directory=directory, nodes=3, networks=2) as lab:
-        farm = open_farm(lab, "loopback", HOSTS)
+        farm = open_farm(ConsistentCluster(lab), LONG_LEASE, HOSTS)
         client = lab.add_machine("side")
         lab.plug("ps", client, address=SIDE_CLIENT, mac="02:77:00:00:01:ff", network=1)
         lab.holder_ip(client, MANY_ADDRESSES)

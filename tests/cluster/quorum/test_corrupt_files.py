@@ -82,10 +82,15 @@ def evict_and_rejoin(cluster: Cluster, node: Node) -> None:
     cleaned = node.cluster("node", node.name, "/forcecleanup")
     assert cleaned.returncode == 0, cleaned.stderr
     assert not node.config.exists() and not (node.data / "log").exists()
-    token = TOKEN.findall(cluster.command(f"/addnodes:{node.name}"))
-    assert len(token) == 1
-    cluster.join(node, token[0])
+    rejoin(cluster, node)
+
+
+def rejoin(cluster: Cluster, node: Node) -> None:
+    """Add an evicted node again, also to the preferred owners of the web group."""
+    (token,) = TOKEN.findall(cluster.command(f"/addnodes:{node.name}"))
+    cluster.join(node, token)
     cluster.wait_all_up()
+    cluster.command("group", "WEB", "/setowners:NODE1,NODE2,NODE3")
 
 
 def names_rejoin_steps(output: str, node: Node) -> bool:
@@ -132,9 +137,7 @@ def test_an_evicted_node_cleans_itself_up(cluster: Cluster) -> None:
         assert "was evicted from the cluster" in output and f"{node.name} is no longer a node" in output
         assert not node.config.exists() and not (node.data / "keys").exists()
         assert "node.was-evicted" in (node.data / "service.log").read_text()
-        (token,) = TOKEN.findall(cluster.command(f"/addnodes:{node.name}"))
-        cluster.join(node, token)
-        cluster.wait_all_up()
+        rejoin(cluster, node)
 
 
 def make_snapshot(node: Node) -> None:

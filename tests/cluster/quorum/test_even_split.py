@@ -9,14 +9,16 @@ import pytest
 
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Cluster]:
     """Four nodes with the web group. The disk is a file that all nodes can always reach."""
     with Lab(directory=directory, nodes=4) as lab:
-        cluster = Cluster(lab)
-        cluster.form("loopback", quorum=str(directory / "quorum.disk"))
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_LEASE, quorum=str(directory / "quorum.disk"))
         cluster.create_web_group(failback=False)
         yield cluster
 

@@ -10,7 +10,8 @@ import pytest
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.conftest import three_nodes
-from tests.cluster.timing import change_quorum
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE, change_quorum
 
 
 @pytest.fixture(scope="module")
@@ -93,9 +94,9 @@ def test_forced_quorum_uses_the_newest_log_of_the_listed_nodes(cluster: Cluster)
 def test_forced_quorum_on_one_node_after_losing_the_quorum_disk(directory: Path) -> None:
     """The node continues from its stored configuration as a majority node set. The other node rejoins later."""
     with Lab(directory=directory / "disk", nodes=2) as lab:
-        cluster = Cluster(lab)
+        cluster = ConsistentCluster(lab)
         disk = lab.directory / "quorum.disk"
-        cluster.form("loopback", quorum=str(disk))
+        cluster.form(LONG_LEASE, quorum=str(disk))
         cluster.create_web_group(failback=False)
         first, second = lab.nodes
         cluster.command("group", "KNOWN", "/create", on=first)
@@ -126,9 +127,9 @@ def test_forced_quorum_on_one_node_after_losing_the_quorum_disk(directory: Path)
 def test_resetquorumlog_rebuilds_the_damaged_log_of_a_single_node(directory: Path) -> None:
     """The log is rebuilt from the stored configuration. Without the switch, the node reports the damage and exits."""
     with Lab(directory=directory / "one", nodes=1) as lab:
-        cluster = Cluster(lab)
+        cluster = ConsistentCluster(lab)
         (node,) = lab.nodes
-        cluster.create("loopback", quorum="local")
+        cluster.create(LONG_LEASE, quorum="local")
         for number in range(5):
             cluster.command("group", f"G{number}", "/create", on=node)
         node.stop_service()

@@ -25,6 +25,8 @@ from clussvc.quorum.disk.layout import (
 )
 from cluster_cli.lab.cluster import TOKEN, WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 FILE = "file"
@@ -57,8 +59,8 @@ def storage(disk: str, lab: Lab) -> Iterator[IscsiTarget | None]:
 @pytest.fixture(scope="module")
 def formed(lab: Lab, storage: IscsiTarget | None) -> Cluster:
     """Two nodes with the web group on NODE1."""
-    cluster = Cluster(lab)
-    cluster.form("loopback", quorum=storage.url if storage else str(lab.directory / "quorum.disk"))
+    cluster = ConsistentCluster(lab)
+    cluster.form(LONG_LEASE, quorum=storage.url if storage else str(lab.directory / "quorum.disk"))
     cluster.create_web_group(failback=False)
     return cluster
 
@@ -231,15 +233,15 @@ def test_the_disk_lease_is_changed_online(cluster: Cluster) -> None:
     """The lease is lengthened, as for a disk with pauses, and then reset. No group moves."""
     first, second = cluster.lab.nodes
     worker = cluster.process(first, WORKER)
-    assert (1120, False) == disk_lease(cluster)
-    cluster.command("/quorum", "/hold:2500", on=second)
+    assert (4200, False) == disk_lease(cluster)
+    cluster.command("/quorum", "/hold:5000", on=second)
     cluster.wait_caught_up()
-    assert (2500, True) == disk_lease(cluster)
+    assert (5000, True) == disk_lease(cluster)
     refused = first.cluster("/quorum", "/hold:50")
     assert refused.returncode != 0
     assert "50 is outside 100..20000" in refused.stderr
     cluster.command("/quorum", "/hold:auto", on=first)
-    assert (1120, False) == disk_lease(cluster)
+    assert (4200, False) == disk_lease(cluster)
     cluster.command("group", "AFTER", "/create", on=second)
     assert cluster.process(first, WORKER) == worker
 

@@ -16,15 +16,16 @@ from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
-from tests.cluster.timing import change_quorum
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE, change_quorum
 
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Cluster]:
     """Two nodes with a majority quorum, and a group on NODE1."""
     with Lab(directory=directory, nodes=2) as lab:
-        cluster = Cluster(lab)
-        cluster.form("loopback")
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_LEASE)
         cluster.create_web_group(failback=False)
         yield cluster
 

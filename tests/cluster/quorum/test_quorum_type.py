@@ -12,7 +12,8 @@ import pytest
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, children_of, eventually
 from tests.adapters.quorum.type_site import install_locked_file, install_marker_file
-from tests.cluster.timing import change_quorum
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE, change_quorum
 
 TYPE_PROCESS = "clussvc.service.quorum_type_main"
 
@@ -31,8 +32,8 @@ def formed(directory: Path, file: Path) -> Iterator[Cluster]:
     patch = pytest.MonkeyPatch()
     patch.setenv("PYTHONPATH", str(directory / "site"))
     with Lab(directory=directory, nodes=2) as lab:
-        cluster = Cluster(lab)
-        cluster.form("loopback", quorum=f"locked-file://{file}?SizeMB=64")
+        cluster = ConsistentCluster(lab)
+        cluster.form(LONG_LEASE, quorum=f"locked-file://{file}?SizeMB=64")
         cluster.create_web_group(failback=False)
         yield cluster
     patch.undo()

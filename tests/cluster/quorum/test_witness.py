@@ -15,6 +15,8 @@ import pytest
 
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 
 
 @pytest.fixture(scope="module")
@@ -33,8 +35,8 @@ def share(lab: Lab) -> Path:
 @pytest.fixture(scope="module")
 def formed(lab: Lab, share: Path) -> Cluster:
     """Two nodes with the web group on NODE1, and a witness that is ready to break a tie."""
-    cluster = Cluster(lab)
-    cluster.form("loopback")
+    cluster = ConsistentCluster(lab)
+    cluster.form(LONG_LEASE)
     refused = lab[1].cluster("/quorum", f"/witness:{share}")
     assert refused.returncode != 0
     assert "on a local file system" in refused.stdout + refused.stderr

@@ -10,6 +10,8 @@ import pytest
 
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import NETWORK, Lab
+from tests.cluster.consistent import ConsistentCluster
+from tests.cluster.timing import LONG_LEASE
 from tests.lab.commit_client import PROGRAMS, as_postgres
 from tests.lab.replicated_database import MOUNT_POINT, Database
 from tests.waiting import wait_until
@@ -34,10 +36,10 @@ def create_manually(node, table):
 def grown_database(directory):
     """A database that was created manually on one machine, after which two more machines joined."""
     with Lab(directory=directory) as lab:
-        database = Database(lab, small_disks=True)
+        database = Database(lab, cluster=ConsistentCluster(lab), small_disks=True)
         create_manually(lab[1], "old")
         create_manually(lab[3], "strange")
-        database.cluster.create("loopback")
+        database.cluster.create(LONG_LEASE)
         database.create("new=0", f"read={READERS}/24")
         database.command("res", "SQL Copy", "/priv", f"KeepMB={KEEP_MB}")
         for node, token in zip(lab.nodes[1:], database.cluster.tokens(), strict=True):

@@ -62,7 +62,9 @@ def test_no_acknowledged_commit_is_lost(database, fault):
 
 
 def test_a_replica_that_was_written_to_is_kept_and_loses_its_readers(database):
-    primary, replica, _ = roles(database)
+    # Not NODE1, whose data were made by hand and are replaced only with Discard. The pg_rewind of PostgreSQL 15 misses
+    # a promotion that no checkpoint has followed, so the replica may need a base backup.
+    primary, _, replica = roles(database)
     database.command("group", "SQL Read", f"/online:{replica.name}", "/wait:60")
     assert client(database, READERS, "select pg_is_in_recovery(), * from old") == "t|7"
 

@@ -12,6 +12,7 @@ import pytest
 from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, ResourceLogged
 from clussvc.model.states import ResourceState
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
+from tests.loop_devices import ATTACH_LOOP
 
 __all__ = ["machine"]
 pytestmark = needs_loops
@@ -102,7 +103,7 @@ def test_an_unusable_disk_is_refused_with_the_cause_and_released(machine: Machin
 def test_a_write_protected_disk_is_mounted_only_with_the_option_ro(machine: Machine) -> None:
     disk = machine.disk()
     device = subprocess.run(
-        ["losetup", "--read-only", "--find", "--show", disk], check=True, capture_output=True, text=True
+        [*ATTACH_LOOP, "--read-only", disk], check=True, capture_output=True, text=True
     ).stdout.strip()
     try:
         failed = machine.driver.online(machine.spec(device))
@@ -155,9 +156,7 @@ def test_a_full_disk_is_mounted_with_a_warning(machine: Machine) -> None:
 
 def test_a_disk_without_a_reservation_needs_a_stored_signature(machine: Machine) -> None:
     """Only the signature detects two resources that name one disk differently. At first the test does not store it."""
-    device = subprocess.run(
-        ["losetup", "--find", "--show", machine.disk()], check=True, capture_output=True, text=True
-    ).stdout.strip()
+    device = subprocess.run([*ATTACH_LOOP, machine.disk()], check=True, capture_output=True, text=True).stdout.strip()
     try:
         resource = machine.spec(device)
         failed = machine.driver.online(resource)

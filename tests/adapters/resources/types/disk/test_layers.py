@@ -25,6 +25,7 @@ from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.quorum import kernel_target
 from tests.adapters.resources.conftest import COMMAND, Driver, wait_until
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
+from tests.loop_devices import ATTACH_LOOP
 
 __all__ = ["machine"]
 needs_target = pytest.mark.skipif(
@@ -106,7 +107,7 @@ def test_a_volume_group_passes_from_node_to_node(machine: Machine) -> None:
     file = machine.folder / "pv"
     with file.open("wb") as made:
         made.truncate(64 << 20)
-    device = run("losetup", "--find", "--show", str(file)).strip()
+    device = run(*ATTACH_LOOP, str(file)).strip()
     group = f"clu{os.getpid()}"
     try:
         run("env", first, "vgcreate", group, device)
@@ -156,7 +157,7 @@ def test_a_disk_that_the_devices_file_lacks_is_reported(machine: Machine, monkey
     monkeypatch.setenv("LVM_SYSTEM_DIR", str(home))
     with (machine.folder / "pv").open("wb") as made:
         made.truncate(64 << 20)
-    device, group = run("losetup", "--find", "--show", made.name).strip(), f"dev{os.getpid()}"
+    device, group = run(*ATTACH_LOOP, made.name).strip(), f"dev{os.getpid()}"
     values = {"Disk": f"{group}/data", "MountPoint": str(machine.point)}
     try:
         run("env", first, "vgcreate", group, device)

@@ -19,6 +19,7 @@ from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.resources.conftest import spec
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
 from tests.adapters.resources.types.ocf.test_clones import modprobe
+from tests.loop_devices import ATTACH_LOOP
 
 __all__ = ["machine", "modprobe"]
 pytestmark = needs_loops
@@ -35,7 +36,7 @@ def lun(machine: Machine, kind: str = "ext4", **values: object) -> Iterator[tupl
     """Provide a block device without reservations, and a resource that has it online."""
     disk = machine.disk(kind)
     signature = output("blkid", "-p", "-o", "value", "-s", "UUID", disk)
-    device = output("losetup", "--find", "--show", disk)
+    device = output(*ATTACH_LOOP, disk)
     try:
         resource = machine.spec(device, Signature=signature, **values)
         assert ResourceState.ONLINE is (report := machine.driver.online(resource)).state, report
@@ -167,7 +168,7 @@ def test_a_disk_that_the_kernel_holds_is_not_reported_offline(machine: Machine) 
     """The mount point is empty, and no process has a file open."""
     with lun(machine) as (device, resource):
         machine.run("truncate", "--size=1M", f"{machine.point}/image")
-        inner = machine.run("losetup", "--find", "--show", f"{machine.point}/image").strip()
+        inner = machine.run(*ATTACH_LOOP, f"{machine.point}/image").strip()
         try:
             machine.run("umount", "--lazy", str(machine.point))
             machine.driver.wait_state(resource, ResourceState.FAILED)
@@ -234,7 +235,7 @@ def test_a_node_with_files_in_the_mount_point_is_not_ready(tmp_path: Path) -> No
 
 @pytest.mark.skipif(not os.path.exists("/usr/lib/ocf/resource.d/heartbeat/Filesystem"), reason="needs resource-agents")
 def test_the_agent_filesystem_is_offline_only_when_its_disk_is_free(modprobe: None, machine: Machine) -> None:
-    device, backup = output("losetup", "--find", "--show", machine.disk()), directory(machine, "backup")
+    device, backup = output(*ATTACH_LOOP, machine.disk()), directory(machine, "backup")
     try:
         values = {"Agent": "Filesystem", "device": device, "directory": str(machine.point), "fstype": "ext4"}
         resource = spec("agent", "OCF Agent", pending_timeout_ms=60_000, **values)

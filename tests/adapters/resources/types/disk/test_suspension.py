@@ -28,6 +28,7 @@ from tests.adapters.resources.conftest import WAIT_S, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
 from tests.adapters.resources.types.disk.machine import MAKERS, Machine, machine, needs, needs_loops
 from tests.adapters.resources.types.disk.test_layers import another_node, run
+from tests.loop_devices import ATTACH_LOOP
 
 __all__ = ["machine"]
 pytestmark = [needs_loops, needs_freezer]
@@ -141,7 +142,7 @@ def _nothing_stays_frozen(machine: Machine) -> Iterator[None]:
 
 @contextlib.contextmanager
 def attached(image: str, *options: str) -> Iterator[str]:
-    device = run("losetup", "--find", "--show", "--direct-io=off", *options, image).strip()
+    device = run(*ATTACH_LOOP, "--direct-io=off", *options, image).strip()
     try:
         yield device
     finally:

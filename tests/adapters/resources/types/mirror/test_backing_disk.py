@@ -17,6 +17,7 @@ from clussvc.resources.types.mirror.backing_disk import (
     problem_with,
     read_label,
 )
+from tests.loop_devices import ATTACH_LOOP
 
 pytestmark = pytest.mark.root
 MIRROR = "0a1b2c3d"
@@ -29,7 +30,7 @@ def disk(tmp_path):
     image = tmp_path / "image"
     image.touch()
     os.truncate(image, 40 << 20)
-    made = subprocess.run(["losetup", "-f", "--show", image], capture_output=True, text=True, check=False)
+    made = subprocess.run([*ATTACH_LOOP, image], capture_output=True, text=True, check=False)
     if made.returncode:
         pytest.skip("needs loop devices")
     yield made.stdout.strip()

@@ -29,7 +29,7 @@ from clussvc.resources.sdk.validation import call_check, call_ready
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.shares.file_share import FileShare
 from clussvc.resources.types.shares.smb_server import SmbServer
-from tests.adapters.resources.conftest import COMMAND, Driver, alive, spec, wait_until
+from tests.adapters.resources.conftest import COMMAND, Driver, alive, marked, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
 from tests.adapters.resources.types.conftest import rejected
 
@@ -109,6 +109,9 @@ def site() -> Iterator[Site]:
             subprocess.run(["ip", "-n", name, "address", "add", f"{each}/32", "dev", "lo"], check=True)
         driver = Driver(folder / "run" / "m", command=("nsenter", f"--net=/run/netns/{name}", *COMMAND)).start()
         yield Site(namespace=name, disk=folder / "disk", driver=driver)
+        driver.stop()
+        # A health check that was interrupted while it published shares withdraws them with one last smbcontrol.
+        wait_until(lambda: not marked(driver.directory), "no process is left")
         driver.finish()
         driver = None
     finally:

@@ -1,0 +1,78 @@
+"""The summary of a run: what it left out, skipped, repeated and failed, and one table."""
+
+from __future__ import annotations
+
+import textwrap
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from tests.tiers.results import Outcome, Record
+from tests.tiers.runner import SuiteRun
+from tests.tiers.suites import SUITES
+
+WHY_LEFT_OUT = {
+    "default": "'script/test' runs them",
+    "system": "they take longer, or need root, servers or the git history; 'script/test system' runs them",
+    "all": "together they take hours; 'script/test all' or 'script/test SUITE' runs them",
+}
+FAILURES_SHOWN_MAX = 30
+ROW = "{:<15}{:<12}{:>8}{:>8}{:>9}{:>10}{:>9}"
+
+
+def summary(runs: Sequence[SuiteRun]) -> str:
+    lines = []
+    for title, entries in (
+        ("Suites left out:", list(_left_out(runs))),
+        ("Skipped:", [line for run in runs for line in _skipped(run)]),
+        ("Repeated once, alone, after a timeout:", [line for run in runs for line in _with_logs(run, _repeated(run))]),
+        ("Failed:", [line for run in runs for line in _with_logs(run, _failed(run))]),
+    ):
+        if entries:
+            lines += ["", title, *(f"  {entry}" for entry in entries)]
+    lines += ["", ROW.format("Suite", "Result", "Passed", "Failed", "Skipped", "Repeated", "Time"), *map(_row, runs)]
+    lines.append(ROW.format("total", *[""] * 5, _duration(sum(run.seconds for run in runs))))
+    return "\n".join(lines)
+
+
+def _left_out(runs: Sequence[SuiteRun]) -> Iterator[str]:
+    selected = {run.suite for run in runs}
+    for tier, why in WHY_LEFT_OUT.items():
+        names = [suite.name for suite in SUITES if suite.tier == tier and suite not in selected]
+        if names:
+            yield from textwrap.wrap(f"{', '.join(names)}: {why}.", 110, subsequent_indent="  ", break_on_hyphens=False)
+
+
+def _skipped(run: SuiteRun) -> Iterator[str]:
+    if run.lacks_root:
+        yield f"{run.suite.name}: the whole suite needs root"
+    reasons = Counter(record.reason for record in run.records() if record.outcome is Outcome.SKIPPED)
+    for reason, count in reasons.most_common():
+        yield f"{run.suite.name} ({count}): {reason}"
+
+
+def _repeated(run: SuiteRun) -> list[Record]:
+    again = run.repeat.worst()
+    return [first for test, first in run.first.worst().items() if first.outcome is Outcome.TIMED_OUT and test in again]
+
+
+def _failed(run: SuiteRun) -> list[Record]:
+    return [record for record in run.records() if record.outcome >= Outcome.TIMED_OUT]
+
+
+def _with_logs(run: SuiteRun, records: list[Record]) -> Iterator[str]:
+    for record in records[:FAILURES_SHOWN_MAX]:
+        yield f"{record.test}: {record.reason}"
+    if len(records) > FAILURES_SHOWN_MAX:
+        yield f"... and {len(records) - FAILURES_SHOWN_MAX} more"
+    if records:
+        yield f"The logs are in {run.first.directory}."
+
+
+def _row(run: SuiteRun) -> str:
+    outcomes = Counter(record.outcome for record in run.records())
+    counts = (outcomes[Outcome.PASSED], len(_failed(run)), outcomes[Outcome.SKIPPED], len(_repeated(run)))
+    return ROW.format(run.suite.name, run.verdict, *(counts if outcomes else "----"), _duration(run.seconds))
+
+
+def _duration(seconds: float) -> str:
+    return "{}:{:02}".format(*divmod(round(seconds), 60))
