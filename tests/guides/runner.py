@@ -85,7 +85,7 @@ class Runner:
         self._started_s = time.monotonic()
 
     def run(self, guide: Guide) -> None:
-        """Establish the prerequisites of a guide, then run its steps. After a failure the lab is discarded."""
+        """Establish the prerequisites of a guide, then run its steps. After a failure the lab is not used again."""
         try:
             self._prepare(guide)
             self._saved = {}
@@ -93,7 +93,7 @@ class Runner:
                 self._run_step(guide, step)
         except BaseException:
             self._print_events()
-            self.close()
+            self._last = None  # The lab stays until the next guide, so that its logs can be kept.
             raise
         self._last = guide
 
