@@ -209,7 +209,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
         except ClusterError as error:
             failures.append(f"{name}: {error.message}")
             continue
-        if node.up and not _becomes_unreachable(access, config, node):
+        if node.up and not _stops_or_restarts(access, config, node):
             failures.append(f"{name}: it reported {node.name} as off, but {node.name} still sends heartbeats")
             continue
         because = f"fence device {name} powered it off at an administrator's request"
@@ -235,12 +235,17 @@ def _not_started(node: Node, refusal: Report) -> Report:
     )
 
 
-def _becomes_unreachable(access: ClusterAccess, config: Config, node: Node) -> bool:
-    """Wait, and return whether the node's heartbeats have stopped for a whole lease."""
+def _stops_or_restarts(access: ClusterAccess, config: Config, node: Node) -> bool:
+    """Wait, and return whether the node's heartbeats have stopped for a whole lease, or it has started again.
+
+    A virtual machine can reboot in less than a long lease.
+    """
     end_s = time.monotonic() + 4 * config.timing.lease_ms / 1000
     while time.monotonic() < end_s:
         peer = access.view().peers.get(node.id)
         if peer is None or peer.silent_ms is None or peer.silent_ms >= config.timing.lease_ms:
+            return True
+        if access.config().nodes.get(node.id, node).boot != node.boot:
             return True
         time.sleep(POLL_INTERVAL_S)
     return False
