@@ -1,7 +1,11 @@
 """Fixtures of all command tests."""
 
+import pwd
+from types import SimpleNamespace
+
 import pytest
 
+from clussvc.admin import roles
 from clussvc.admin.views import health
 from clussvc.groups.reporting.resilience import ResilienceCache
 
@@ -10,3 +14,9 @@ from clussvc.groups.reporting.resilience import ResilienceCache
 def _current_failure_analysis(monkeypatch):
     """Stop the cache's clock. On a busy machine it would consider the analysis slow, and return an earlier result."""
     monkeypatch.setattr(health, "_OUTLOOK", ResilienceCache(lambda: 0.0))
+
+
+@pytest.fixture(autouse=True)
+def _caller_is_named_root(monkeypatch):
+    """Give changes the same author, whoever runs the tests."""
+    monkeypatch.setattr(roles, "pwd", SimpleNamespace(getpwuid=lambda _: pwd.getpwuid(0)))

@@ -21,7 +21,7 @@ from tests.cli.fake_access import FakeAccess
 FILES = REPOSITORY / "packaging" / "completion"
 SHELLS = {
     "bash --norc -i": f"source {FILES}/cluster",
-    "zsh -fi": f"fpath=({FILES} $fpath); autoload compinit; compinit -uD",
+    "zsh -fi": f"fpath=({FILES} $fpath); autoload compinit; compinit -u -D",
 }
 
 

@@ -7,7 +7,6 @@ by its output and by ``=> N``, its exit code. A line ``% ...`` injects an event 
 
 from __future__ import annotations
 
-import getpass
 import re
 import shlex
 from collections.abc import Iterator
@@ -73,9 +72,8 @@ def inject(access: FakeAccess, words: list[str]) -> None:
 
 
 def shown(output: str, directory: Path) -> list[str]:
-    """Return the output lines without what varies between runs: ids, the user name and the test's directory."""
-    text = output.replace(str(directory), "FOLDER").replace(f"{getpass.getuser()} moved it", "root moved it")
-    text = text.replace(f"({getpass.getuser()}", "(root").replace(f"{getpass.getuser()} requested", "root requested")
+    """Return the output lines without what varies between runs: ids, times and the test's directory."""
+    text = output.replace(str(directory), "FOLDER")
     text = re.sub(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", "IDENTIFIER", text)
     text = re.sub(r"(Current time +=) [-0-9: ]{19}", r"\1 NOW", text)
     text = re.sub(r"(\(|State: .* for )[0-9.]+(?:s|min|h|d)( ago\)|$)", r"\1AGE\2", text, flags=re.MULTILINE)

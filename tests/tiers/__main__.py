@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -77,6 +78,8 @@ def _run(names: list[str], arguments: list[str], *, restart: bool) -> int:
         text = summary(runs)
         (directory / "summary.txt").write_text(text + "\n")
     print(text)
+    if ROOT not in directory.parents and not any(run.first.logs.exists() for run in runs):
+        shutil.rmtree(directory.parent)  # It is the temporary directory for a read-only clone.
     return 0 if {run.verdict for run in runs} - {"skipped"} == {"passed"} else 1
 
 

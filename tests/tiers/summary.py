@@ -25,7 +25,7 @@ def summary(runs: Sequence[SuiteRun]) -> str:
         ("Suites left out:", list(_left_out(runs))),
         ("Skipped:", [line for run in runs for line in _skipped(run)]),
         ("Repeated once, alone, after a timeout:", [line for run in runs for line in _with_logs(run, _repeated(run))]),
-        ("Failed:", [line for run in runs for line in _with_logs(run, _failed(run))]),
+        ("Failed:", [line for run in runs for line in _failures(run)]),
     ):
         if entries:
             lines += ["", title, *(f"  {entry}" for entry in entries)]
@@ -57,6 +57,13 @@ def _repeated(run: SuiteRun) -> list[Record]:
 
 def _failed(run: SuiteRun) -> list[Record]:
     return [record for record in run.records() if record.outcome >= Outcome.TIMED_OUT]
+
+
+def _failures(run: SuiteRun) -> Iterator[str]:
+    failed = _failed(run)
+    if run.verdict == "FAILED" and not failed:
+        yield f"{run.suite.name}: its command failed; see the output after '=== {run.suite.name}'."
+    yield from _with_logs(run, failed)
 
 
 def _with_logs(run: SuiteRun, records: list[Record]) -> Iterator[str]:
