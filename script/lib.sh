@@ -210,6 +210,16 @@ missing_for_kernels() {
     command -v socat >/dev/null || printf '%s\n' socat
 }
 
+# For script/test-packages: the tools that build, check and install the release artifacts.
+missing_for_packages() {
+    local each
+    for each in debootstrap:debootstrap systemd-nspawn:systemd-container ssh-keygen:openssh-client lintian:lintian \
+        rpmlint:rpmlint lowdown:lowdown rpmbuild:rpm; do
+        command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+    command -v aarch64-linux-gnu-gcc >/dev/null || printf '%s\n' gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+}
+
 missing_for_building() {
     local python version
     has_compiler || printf '%s\n' gcc libc6-dev
