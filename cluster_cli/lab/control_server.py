@@ -7,6 +7,7 @@ machine.
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 import socket
@@ -17,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from cluster_cli.lab import hiccups, private_dirs
-from cluster_cli.lab.lab import REPOSITORY, Lab, LabError, Node, eventually
+from cluster_cli.lab.lab import REPOSITORY, Endpoint, Lab, LabError, Node, eventually
 from cluster_cli.lab.routed import RoutedLab
 
 SOCKET: Final = "control.sock"
@@ -98,13 +99,34 @@ class ControlServer:
                     time.sleep(float(words[1]))
             case "cut" | "mute" | "heal":
                 for node in self._nodes(words[0]):
-                    network = int(words[1]) - 1 if words[1:] else None
-                    assert network is None or network < self._lab.networks, f"the lab has no network {words[1]}"
-                    getattr(node, action)(network)
+                    getattr(node, action)(self._network(*words[1:]))
+            case "drop":
+                self._drop(*words)
+            case "slow-disk":
+                for node in self._nodes(words[0]):
+                    node.slow_disk(int(words[1]))
             case _:
                 for node in self._nodes(words[0]):
                     self._machine_actions()[action](node)
         return None
+
+    def _network(self, word: str = "") -> int | None:
+        assert not word or int(word) <= self._lab.networks, f"the lab has no network {word}"
+        return int(word) - 1 if word else None
+
+    def _drop(self, senders: str, receivers: str, both: str, only: str, percent: str, network: str) -> None:
+        pairs = itertools.product(self._endpoints(senders), self._endpoints(receivers))
+        links = [(sender, receiver) for sender, receiver in pairs if sender != receiver]
+        assert links, f"there is no link from {senders} to {receivers}; name two different machines"
+        self._lab.drop(*links, both=bool(both), only=only or None, percent=int(percent), network=self._network(network))
+
+    def _endpoints(self, word: str) -> Sequence[Endpoint]:
+        match word.casefold():
+            case "client":
+                return ["client"]
+            case "any":
+                return ["any"]
+        return self._nodes(word)
 
     def _machine_actions(self) -> dict[str, Callable[[Node], None]]:
         return {

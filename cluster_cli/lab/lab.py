@@ -18,6 +18,7 @@ Requires iproute2, util-linux, and root or a user namespace in which the caller 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import select
 import shutil
@@ -26,14 +27,14 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
-from typing import IO, ClassVar, Final, Protocol
+from typing import IO, ClassVar, Final, Literal, Protocol
 
 from clussvc.linux.host.distribution import detect
-from cluster_cli.lab import private_dirs
+from cluster_cli.lab import drops, private_dirs, slow_disks
 from cluster_cli.lab.cgroups import remove_groups
 from cluster_cli.lab.frozen_disks import discard_suspended_disks
 from cluster_cli.lab.probe import LIMIT_MS, Attempt, read_attempts, settled
@@ -49,6 +50,7 @@ OTHER_NETWORK_6: Final = "fd77:78:"
 PREFIX: Final = 24
 PREFIX_6: Final = 64
 CLIENT_ADDRESS: Final = f"{NETWORK}.100"
+CLIENT_PORT: Final = "pc"
 VIP: Final = f"{NETWORK}.200"
 START_TIMEOUT_S: Final = 20.0
 """Timeout for a holder to start. It normally takes some tens of milliseconds."""
@@ -239,10 +241,13 @@ class Node:
         for network, (port, address) in enumerate(zip(self.ports, self.network_addresses, strict=True)):
             mac = f"02:77:00:00:{network:02x}:{self.number:02x}"
             self._lab.plug(port, self.holder, address=address, mac=mac, network=network)
-        if (
-            self._lab.own_files
-            and (completed := self.run("sh", "-c", private_dirs.boot_script(self.directory))).returncode
-        ):
+        if self._lab.own_files:
+            self._mount("sh", "-c", private_dirs.boot_script(self.directory))
+        elif self._has_slow_disk:
+            self._mount(*private_dirs.overlay_command(self.directory, "etc"))
+
+    def _mount(self, *words: str) -> None:
+        if (completed := self.run(*words)).returncode:
             raise LabError(
                 f"{self.name} cannot mount its private /etc and /var as overlays: {completed.stderr.strip()}"
             )
@@ -273,9 +278,23 @@ class Node:
         for port in self._on(network):
             self._lab.on_switch("bridge", "link", "set", "dev", port, "state", "0")
 
+    @property
+    def _has_slow_disk(self) -> bool:
+        return self._lab.slow_disks and self in self._lab.nodes
+
+    def slow_disk(self, delay_ms: int) -> None:
+        """Delay every sync on the machine until ``heal``. The lab must have been created with ``slow_disks``."""
+        if not self._has_slow_disk:
+            raise LabError(f"the disk of {self.name} cannot be slowed; use a node of a lab made by 'script/lab up'")
+        slow_disks.set_delay(self.directory, delay_ms)
+
     def heal(self, network: int | None = None) -> None:
-        """Undo ``cut`` or ``mute``."""
-        self._assert_up()
+        """Undo ``cut``, ``mute``, every ``Lab.drop`` that names the machine, and without a network ``slow_disk``."""
+        self._lab.stop_dropping(self._on(network))
+        if network is None and self._has_slow_disk:
+            self.slow_disk(0)
+        if not self.up:
+            return
         self._lab.switch_ip(*(f"link set {port} up" for port in self._on(network)))
         for port in self._on(network):
             self._forward(port)
@@ -367,7 +386,8 @@ class Node:
         """Start ``clussvc`` on the machine as a session leader, as systemd does."""
         self._assert_up()
         assert self.holder is not None
-        if Node.starter is not None:
+        # A forked service would not load the library that slows the disk.
+        if Node.starter is not None and not self._has_slow_disk:
             variables = environment(**self._programs)
             return Node.starter(
                 words, output=output, machine=self.holder.pid, environment=variables, release=self.release
@@ -452,6 +472,10 @@ class Node:
         self._services.clear()
 
 
+Endpoint = Node | Literal["client", "any"]
+"""One end of a faulty link. ``any`` is every other machine, including the client."""
+
+
 class Probe:
     """Handle of the program on the client machine that continuously requests ``/whoami``."""
 
@@ -497,9 +521,18 @@ class Lab:
     """The machines NODE1, NODE2, ... and a client, connected by a switch. Use it in a ``with`` statement."""
 
     def __init__(
-        self, *, directory: Path, nodes: int = 3, networks: int = 1, ipv6: bool = False, own_files: bool = False
+        self,
+        *,
+        directory: Path,
+        nodes: int = 3,
+        networks: int = 1,
+        ipv6: bool = False,
+        own_files: bool = False,
+        slow_disks: bool = False,
     ) -> None:
-        """With ``ipv6``, the second network uses IPv6. With ``own_files``, each node has a private /etc and /var."""
+        """With ``ipv6``, the second network uses IPv6. With ``own_files``, each node has a private /etc and /var.
+        ``slow_disks`` enables ``Node.slow_disk``, and needs a C compiler.
+        """
         if missing := missing_programs():
             command = detect().install_command("iproute2", "util-linux")
             raise LabError(f"missing programs: {', '.join(missing)}; install them with '{command}'")
@@ -508,6 +541,8 @@ class Lab:
         self.networks = networks
         self.ipv6 = ipv6
         self.own_files = own_files
+        self.slow_disks = slow_disks
+        self._percent_lost: dict[drops.Flow, int] = {}
         self._probes: list[Probe] = []
         self._seen: set[str] = set()
         self.nodes: list[Node] = []
@@ -522,10 +557,9 @@ class Lab:
             self.switch_ip("link set lo up")
             for bridge in self.bridges:
                 self.add_bridge(bridge)
-            self.plug("pc", self._client, address=CLIENT_ADDRESS, mac="02:77:00:00:00:ff")
+            self.plug(CLIENT_PORT, self._client, address=CLIENT_ADDRESS, mac="02:77:00:00:00:ff")
             self.nodes = [Node(self, number, self._subnet_of(number)) for number in range(1, nodes + 1)]
-            if own_files:
-                self._prepare_files()
+            self._prepare_files()
             for node in self.nodes:
                 node.boot()
         except BaseException:
@@ -550,7 +584,15 @@ class Lab:
     def _bridge_for(self, address: str, network: int) -> str:
         return f"br{network}"
 
+    def _routed_addresses(self, address: str) -> tuple[str, ...]:
+        """Return the source addresses with which the packets of the machine at ``address`` cross a router."""
+        return ()
+
     def _prepare_files(self) -> None:
+        if self.slow_disks:
+            slow_disks.install([node.directory for node in self.nodes])
+        if not self.own_files:
+            return
         if private := private_dirs.hidden_by_overlay(self.directory):
             raise LabError(f"the lab's directory cannot be in {private}, which is private to each machine; use /tmp")
         for node in self.nodes:
@@ -654,6 +696,53 @@ class Lab:
         self.switch_ip(*(f"link set {node.port} master {self._bridge_for(node.address, 0)}" for node in nodes))
         self.switch_ip("link del split")
 
+    def drop(
+        self,
+        *links: tuple[Endpoint, Endpoint],
+        both: bool = False,
+        only: str | None = None,
+        percent: int = 100,
+        network: int | None = None,
+    ) -> None:
+        """Drop the IP packets of these links, each given as (sender, receiver), until one of its nodes is healed.
+
+        All links fail at the same moment. ``both`` adds the opposite directions, and ``only`` is a key of
+        ``drops.KINDS``. A fault survives a reboot.
+        """
+        percent_lost = dict(self._percent_lost)
+        for sender, receiver in (*links, *(link[::-1] for link in links if both)):
+            if sender is receiver or not (isinstance(sender, Node) or isinstance(receiver, Node)):
+                raise LabError("a link needs two different ends, and one of them must be a node")
+            address = sender.address if isinstance(sender, Node) else CLIENT_ADDRESS
+            routed_from = () if "any" in (sender, receiver) else self._routed_addresses(address)
+            for source, target in itertools.product(_ports(sender, network), _ports(receiver, network)):
+                percent_lost[drops.Flow(source=source, target=target, only=only, routed_from=routed_from)] = percent
+        self._set_drops(percent_lost)
+
+    def stop_dropping(self, ports: Iterable[str]) -> None:
+        """Undo every ``drop`` that names one of these switch ports."""
+        healed = set(ports)
+        self._set_drops(
+            {flow: percent for flow, percent in self._percent_lost.items() if not healed & {flow.source, flow.target}}
+        )
+
+    def _set_drops(self, percent_lost: dict[drops.Flow, int]) -> None:
+        if percent_lost == self._percent_lost:
+            return
+        if shutil.which("nft") is None:
+            raise LabError(f"missing program: nft; install it with '{detect().install_command('nftables')}'")
+        completed = subprocess.run(
+            self._switch.enter("nft", "-f", "-"),
+            input=drops.ruleset(percent_lost),
+            capture_output=True,
+            text=True,
+            timeout=START_TIMEOUT_S,
+            check=False,
+        )
+        if completed.returncode:
+            raise LabError(f"nft(8) failed; the kernel needs nftables for bridges: {completed.stderr.strip()}")
+        self._percent_lost = percent_lost
+
     def on_switch(self, *words: str) -> None:
         """Run a command on the switch."""
         subprocess.run(
@@ -696,6 +785,12 @@ class Lab:
         )
         if check and completed.returncode:
             raise LabError(f"ip(8) failed: {completed.stderr.strip()} (commands: {'; '.join(lines)})")
+
+
+def _ports(endpoint: Endpoint, network: int | None) -> Sequence[str | None]:
+    if isinstance(endpoint, Node):
+        return endpoint._on(network)
+    return (CLIENT_PORT,) if endpoint == "client" else (None,)
 
 
 def environment(**more: str) -> dict[str, str]:

@@ -21,9 +21,9 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from clussvc.model.settings import AUTO, PROFILES
-from cluster_cli.lab import private_dirs
+from cluster_cli.lab import drops, private_dirs, slow_disks
 from cluster_cli.lab.control_server import SOCKET, ControlServer
-from cluster_cli.lab.lab import Lab, LabError
+from cluster_cli.lab.lab import Lab, LabError, Node
 from cluster_cli.lab.routed import ROUND_TRIP_MS_MAX, SITES_MAX, RoutedLab
 
 NODES_MAX: Final = 16
@@ -43,7 +43,7 @@ _ON_MACHINES: Final = {
 _ON_CABLES: Final = {
     "cut": "unplug a machine; it sees its links go down",
     "mute": "drop a machine's traffic at the switch; its links stay up",
-    "heal": "undo cut and mute",
+    "heal": "undo cut, mute, drop and slow-disk",
 }
 
 
@@ -65,10 +65,24 @@ def _sites(text: str) -> tuple[int, ...]:
     )
 
 
-def _round_trip(text: str) -> int:
-    if text.isdecimal() and int(text) <= ROUND_TRIP_MS_MAX:
-        return int(text)
-    raise argparse.ArgumentTypeError(f"{text!r} is not a number of milliseconds up to {ROUND_TRIP_MS_MAX}")
+def _number(what: str, limit: int) -> Callable[[str], int]:
+    def parse(text: str) -> int:
+        if text.isdecimal() and int(text) <= limit:
+            return int(text)
+        raise argparse.ArgumentTypeError(f"{text!r} is not {what} up to {limit}")
+
+    return parse
+
+
+def _add_drop_options(drop: argparse.ArgumentParser) -> None:
+    drop.add_argument("sender", metavar="FROM", help="NODE1, 1, site1, all (nodes), client, or any (machine)")
+    drop.add_argument("receiver", metavar="TO", help="the same choices")
+    drop.add_argument("--both", action="store_const", const="both", default="", help="drop in both directions")
+    kinds = f"drop only these packets; large is over {drops.LARGE_BYTES} bytes"
+    drop.add_argument("--only", choices=drops.KINDS, default="", help=kinds)
+    percent = _number("a whole percentage", 100)
+    drop.add_argument("--percent", type=percent, default=100, metavar="N", help="drop this share, at random")
+    drop.add_argument("--network", choices=("1", "2"), default="")
 
 
 def _add_lab_options(up: argparse.ArgumentParser) -> None:
@@ -76,7 +90,8 @@ def _add_lab_options(up: argparse.ArgumentParser) -> None:
     size.add_argument("--nodes", type=int, choices=range(1, NODES_MAX + 1), metavar=f"1..{NODES_MAX}")
     size.add_argument("--sites", type=_sites, metavar="N,N,...", help="machines at each site, joined by a router")
     up.add_argument("--networks", type=int, default=1, choices=(1, 2))
-    up.add_argument("--round-trip", type=_round_trip, default=0, metavar="MS", help="the round trip between two sites")
+    round_trip = _number("a number of milliseconds", ROUND_TRIP_MS_MAX)
+    up.add_argument("--round-trip", type=round_trip, default=0, metavar="MS", help="the round trip between two sites")
     up.add_argument("--ipv6", action="store_true", help="give each site an IPv6 subnet too")
     profiles = ["default", AUTO, *sorted(PROFILES)]
     up.add_argument("--cluster", nargs="?", const="default", choices=profiles, help="form a cluster with this timing")
@@ -105,6 +120,10 @@ def _parser() -> argparse.ArgumentParser:
         action.set_defaults(words=[])
         if name in _ON_CABLES:
             action.add_argument("--network", dest="words", nargs=1, choices=("1", "2"), default=[])
+    _add_drop_options(actions.add_parser("drop", help="drop the packets from one machine to another"))
+    slow = actions.add_parser("slow-disk", help="delay every sync of a machine")
+    slow.add_argument("machine", help="NODE1, 1, site1, or all")
+    slow.add_argument("words", nargs=1, type=_number("a number of milliseconds", slow_disks.DELAY_MS_MAX), metavar="MS")
     stall = actions.add_parser("stall", help="make the switch forward nothing for a while; all links stay up")
     pause = actions.add_parser("pause", help="pause a machine for a while, as a hypervisor does")
     pause.add_argument("machine", help="NODE1, 1, or all")
@@ -142,14 +161,20 @@ def main(
                 return _down(directory)
             case "on":
                 _enter(directory, options.machine, options.words)
-        machine = [options.machine] if "machine" in options else []
-        answer, _ = _request(directory, options.action, *machine, *options.words)
+        answer, _ = _request(directory, options.action, *_request_words(options))
     except LabError as problem:
         print(f"lab: {problem}", file=sys.stderr)
         return 1
     if answer.get("text"):
         print(answer["text"])
     return int(answer.get("status", 0))
+
+
+def _request_words(options: argparse.Namespace) -> list[str]:
+    if options.action == "drop":
+        return [options.sender, options.receiver, options.both, options.only, str(options.percent), options.network]
+    machine = [options.machine] if "machine" in options else []
+    return [*machine, *map(str, options.words)]
 
 
 def _up(directory: Path, options: argparse.Namespace, program: Sequence[str]) -> int:
@@ -186,6 +211,8 @@ def _up(directory: Path, options: argparse.Namespace, program: Sequence[str]) ->
 
 
 def _make_lab(directory: Path, options: argparse.Namespace) -> Lab:
+    # Slow disks would turn off the faster way in which the tests of the guides start services.
+    slow = Node.starter is None and shutil.which(slow_disks.COMPILER) is not None
     if options.sites:
         if options.networks != 1:
             raise LabError("a lab with --sites has one network per site; leave out --networks")
@@ -195,10 +222,13 @@ def _make_lab(directory: Path, options: argparse.Namespace) -> Lab:
             round_trip_ms=options.round_trip,
             ipv6=options.ipv6,
             own_files=True,
+            slow_disks=slow,
         )
     if options.round_trip or options.ipv6:
         raise LabError("--round-trip and --ipv6 apply only to a lab with sites; add --sites, as in --sites 2,2")
-    return Lab(directory=directory, nodes=options.nodes or 3, networks=options.networks, own_files=True)
+    return Lab(
+        directory=directory, nodes=options.nodes or 3, networks=options.networks, own_files=True, slow_disks=slow
+    )
 
 
 def _serve(directory: Path, options: argparse.Namespace, equip: Callable[[Lab], object]) -> int:

@@ -47,9 +47,14 @@ def lab_command(lab_directory: Path) -> str:
     return shlex.join([sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(lab_directory)])
 
 
+def files_of(directory: Path) -> Path:
+    """Return where the machine with this directory keeps its changes to the private directories."""
+    return directory / "disk" / "files"
+
+
 def prepare(directory: Path, name: str, hosts: Mapping[str, str]) -> None:
     """Create the initial files of a machine. ``hosts`` maps the names of all machines to their addresses."""
-    files = directory / "disk" / "files"
+    files = files_of(directory)
     for each in (*PRIVATE, *_WRITABLE):
         (files / each).mkdir(parents=True, exist_ok=True)
     for link, target in _LINKS.items():
@@ -72,13 +77,18 @@ def boot_script(directory: Path) -> str:
     return " && ".join(map(shlex.join, _mounts(directory)))
 
 
+def overlay_command(directory: Path, name: str) -> list[str]:
+    """Return the command that makes one directory, such as ``etc``, private to the machine that runs it."""
+    work = directory / "disk" / "work" / name
+    work.mkdir(parents=True, exist_ok=True)
+    options = f"lowerdir=/{name},upperdir={files_of(directory) / name},workdir={work}"
+    return ["mount", "-n", "-t", "overlay", "overlay", "-o", options, f"/{name}"]
+
+
 def _mounts(directory: Path) -> Iterator[list[str]]:
     for name in PRIVATE:
-        upper, work = (directory / "disk" / kind / name for kind in ("files", "work"))
-        work.mkdir(parents=True, exist_ok=True)
-        options = f"lowerdir=/{name},upperdir={upper},workdir={work}"
         if os.path.isdir(f"/{name}"):
-            yield ["mount", "-n", "-t", "overlay", "overlay", "-o", options, f"/{name}"]
+            yield overlay_command(directory, name)
     yield ["mkdir", "-p", "/run/lock", "/run/clussvc"]
     yield ["install", "-d", "-m", "1777", "/run/postgresql"]
     yield ["mount", "-n", "--bind", str(directory / "run"), "/run/clussvc"]

@@ -81,6 +81,7 @@ class RoutedLab(Lab):
         round_trip_ms: int = 0,
         ipv6: bool = False,
         own_files: bool = False,
+        slow_disks: bool = False,
     ) -> None:
         """``sites`` is the number of nodes in site 1, 2 and so on. ``round_trip_ms`` applies between two such sites;
         to the router and to site 0, it is half as long.
@@ -93,7 +94,7 @@ class RoutedLab(Lab):
         self._cut: set[tuple[int, int]] = set()
         self._delays: list[subprocess.Popen[bytes]] = []
         self._router: Router | None = None
-        super().__init__(directory=directory, nodes=sum(sites), ipv6=ipv6, own_files=own_files)
+        super().__init__(directory=directory, nodes=sum(sites), ipv6=ipv6, own_files=own_files, slow_disks=slow_disks)
         try:
             for site in range(1, self.sites + 1) if round_trip_ms else ():
                 self._add_delay(site)
@@ -167,6 +168,9 @@ class RoutedLab(Lab):
     def _bridge_for(self, address: str, network: int) -> str:
         site = site_of(address)
         return f"uplink{site}" if self._round_trip_ms and site and address == gateway(site) else f"br{site}"
+
+    def _routed_addresses(self, address: str) -> tuple[str, ...]:
+        return address, ipv6_of(address)
 
     def _check_sites(self, *sites: int) -> None:
         if len(sites) not in (1, 2) or not all(0 <= site <= self.sites for site in sites):

@@ -60,6 +60,32 @@ def test_machines_have_their_own_files_and_can_be_crashed_and_disconnected(lab):
     assert "is not empty" in lab("up", status=1)
 
 
+def test_a_slow_disk_delays_the_syncs_of_one_machine_until_it_is_healed(lab):
+    sync = "env -i timeout {} sync /etc/hostname"
+    lab("slow-disk 2 60000")
+
+    lab(f"on 2 {sync.format(1)}", status=124)
+    lab(f"on 1 {sync.format(30)}")
+
+    lab("crash 2")
+    lab("heal all")
+    lab("boot 2")
+    lab(f"on 2 {sync.format(30)}")
+
+
+def test_drop_takes_its_options_and_refuses_what_is_no_link(lab):
+    connect = """on {} "timeout {} bash -c ': </dev/tcp/10.77.0.12/9'" """
+    lab("drop all 2 --only tcp --both --network 1")
+
+    lab(connect.format(1, 1), status=124)
+    assert "refused" in lab(connect.format("client", 30), status=1)
+
+    assert "two different machines" in lab("drop 1 NODE1", status=1)
+    assert "must be a node" in lab("drop any client", status=1)
+    assert "no network 2" in lab("drop 1 2 --network 2", status=1)
+    assert "up to 100" in lab("drop 1 2 --percent 101", status=2)
+
+
 def test_down_deletes_nothing_but_a_lab(tmp_path):
     (tmp_path / "mine").touch()
 
