@@ -41,8 +41,24 @@ class Disk:
         """The number of writes that succeed before the power fails. None means no limit."""
         self.stalled_until_us = -1
         """Syncs requested before this time complete only then."""
+        self.sync_ms = 0
+        """How long every sync takes. The Raft log's thread is blocked meanwhile."""
+        self._busy_until_us = -1
         self._not_yet: list[tuple[int, Path, int]] = []
         """Syncs delayed by a stall: completion time, file, and the number of bytes that are durable until then."""
+
+    @property
+    def busy_us(self) -> int:
+        """The time until the slow syncs so far complete. The log's thread is that far ahead of the world."""
+        return max(0, self._busy_until_us - self._now_us())
+
+    @property
+    def wait_us(self) -> int:
+        """The time until the syncs so far complete, on a slow or a stalled disk."""
+        return max(self.busy_us, self.stalled_until_us - self._now_us())
+
+    def _sync(self) -> None:
+        self._busy_until_us = self._now_us() + self.busy_us + 1000 * self.sync_ms
 
     def _operate(self) -> None:
         if self.full:
@@ -67,6 +83,7 @@ class Disk:
 
     def write_synced(self, path: Path, data: bytes) -> None:
         self._operate()
+        self._sync()
         if path.name.startswith(JOURNAL_NAME):
             self._journals[path] = bytearray(data)
             self._durable[path] = len(data)
@@ -79,12 +96,14 @@ class Disk:
         self.sync_directory(path.parent)
 
     def sync_file(self, path: Path) -> None:
+        self._sync()
         if path in self._journals:
-            if self._now_us() < self.stalled_until_us:
-                self._not_yet.append((self.stalled_until_us, path, self._durable.get(path, 0)))
+            if self.wait_us:
+                self._not_yet.append((self._now_us() + self.wait_us, path, self._durable.get(path, 0)))
             self._durable[path] = len(self._journals[path])
 
     def sync_directory(self, directory: Path) -> None:
+        self._sync()
         snapshot = directory / SNAPSHOT_NAME
         self._snapshot_names[snapshot] = snapshot.read_bytes() if snapshot.exists() else None
 
@@ -107,7 +126,7 @@ class Disk:
             if done_us > self._now_us():
                 self._durable[path] = min(self._durable[path], durable)
         self._not_yet.clear()
-        self.stalled_until_us = -1
+        self.stalled_until_us = self._busy_until_us = -1
         for path, content in self._journals.items():
             kept = self._rng.randint(min(self._durable.get(path, 0), len(content)), len(content))
             lost = len(content) - kept

@@ -133,7 +133,7 @@ class SimState:
         if self._machine.generation != self._generation:
             return
         world = self._log.world
-        stalled_us = self._machine.disk.stalled_until_us - world.scheduler.now_us
+        stalled_us = self._machine.disk.wait_us
         if stalled_us > 0:
             # An applied entry is on disk before the core is notified of it.
             world.post_later(self._machine, stalled_us / 1000, event)

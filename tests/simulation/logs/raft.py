@@ -97,7 +97,7 @@ class RaftLog:
             state_machine=SimState(self._history, machine, of_log=self._generation),
             settings=settings,
             send=lambda receiver, frame: self._send(machine, receiver, frame),
-            now_s=lambda: machine.clock.now_us / 1_000_000,
+            now_s=lambda: (machine.clock.now_us + machine.disk.busy_us) / 1_000_000,
             rng=random.Random(world.random.getrandbits(32)),
             on_fatal=fatal,
             joining=joining,
@@ -234,11 +234,11 @@ class RaftLog:
 
     def _send(self, machine: Machine, receiver: int, frame: bytes) -> None:
         member = self._members.get(machine.id)
-        stalled_us = machine.disk.stalled_until_us - self.world.scheduler.now_us
+        stalled_us = machine.disk.wait_us
         if member is None or stalled_us <= 0:
             self._send_frame(machine.id, NodeId(receiver), frame)
             return
-        # The frame waits for a sync on the stalled disk.
+        # The frame waits for a sync on the slow or stalled disk.
         generation = machine.generation
 
         def leave() -> None:
@@ -291,6 +291,9 @@ class RaftLog:
         member.node.step()
         if self._members.get(machine.id) is not member:
             return
+        if busy_us := machine.disk.busy_us:
+            # The extra microsecond lets the frames and events of this step go first.
+            member.blocked_until_us = max(member.blocked_until_us, self.world.scheduler.now_us + busy_us + 1)
         machine.reverted = member.node.reverted
         self._notify(machine, member)
         wait_s = member.node.next_wake_s() - machine.clock.now_us / 1_000_000
@@ -316,4 +319,8 @@ class RaftLog:
         self._notify_core(machine, LeadershipChanged(leader=leader, is_leader=leads, members=members))
 
     def _notify_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed) -> None:
-        self.world.post(machine, FromLog(generation=self._generation, event=event))
+        from_log = FromLog(generation=self._generation, event=event)
+        if machine.disk.busy_us:
+            self.world.post_later(machine, machine.disk.busy_us / 1000, from_log)
+        else:
+            self.world.post(machine, from_log)
