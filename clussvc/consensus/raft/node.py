@@ -9,7 +9,8 @@ journal and sends messages. Together with the guard, this module takes over what
   time (``members``).
 * Snapshots have a checksum. A state that cannot be restored terminates the process.
 
-Every disk error and broken invariant ends in :meth:`RaftNode._die`. The node then sends nothing more, calls
+While the journal finds no space, the node pauses: it drops all messages and repeats only that write. Every other disk
+error and broken invariant ends in :meth:`RaftNode._die`. The node then sends nothing more, calls
 ``on_fatal`` once, and answers all pending proposals with *unknown*.
 """
 
@@ -55,6 +56,7 @@ from clussvc.consensus.raft.values import (
     RaftSettings,
     StateMachine,
 )
+from clussvc.linux.space_reserve import NoSpace
 from clussvc.model.errors import ClusterError
 from clussvc.quorum.virtual_voter import WitnessDecision
 
@@ -64,6 +66,9 @@ LEASE_LEFT_S = 0.15
 """The lease time that a leader must have left when it reads replies, so that a short delay does not depose it."""
 BUSY_STEP_S = 0.05
 """The longest pause between steps while work is in progress."""
+SPACE_RETRY_S = 0.25
+COMPACTION_RETRY_S = 10.0
+"""The pauses after a journal write and a compaction that found no space."""
 _NEVER_S = 1e12
 
 
@@ -150,8 +155,8 @@ class RaftNode:
         self._proposals = PendingProposals(
             node_id, settings, self._failure, boot=rng.getrandbits(62), now_s=now_s, applied=lambda: self._applied
         )
-        self._fallback_from_s = float("inf")
-        """When the library's step-down timeout for a leader switches to the new timing; see :meth:`set_timing`."""
+        self._former_timeout_s = self._former_until_s = self._compact_from_s = 0.0
+        self.awaits_space = False
         self._inbox = FrameQueue(frames_max=settings.inbox_frames_max, bytes_max=settings.inbox_bytes_max)
         snapshot = self._open_journal(
             directory, members, first_boot=first_boot, joining=joining, initialized=initialized
@@ -305,11 +310,20 @@ class RaftNode:
         try:
             with node_context(self._context):
                 self._step()
+        except NoSpace as error:
+            if self._failure.error is not None:
+                self._die(error)
+            self.awaits_space = True
         except Exception as error:  # noqa: BLE001 (whatever it is, this node may not go on)
             self._die(error)
 
     def _step(self) -> None:
         self._guard.keep_alive.end()
+        if self.awaits_space:
+            self._inbox.clear()
+            self._expire()
+            self._guard.flush()
+            self.awaits_space = False
         for _ in range(min(len(self._inbox), FRAMES_PER_STEP_MAX)):
             sender, frame = self._inbox.take()
             try:
@@ -324,14 +338,15 @@ class RaftNode:
         self._proposals.route()
         self._compact_if_due()
         self._update_learners()
+        # Entries that this node reports as applied must be on its disk, because the other nodes check that
+        # (docs/decisions/reverted-nodes.md).
+        self._guard.sync()
+        self._guard.acknowledge()
+        self._set_step_down_timeout()
         # Membership entries take effect when they are appended. If the library applied them again in this tick, it
         # could restore a change that a later entry has undone. So only a change that was just requested may take
         # effect. A leader that requests one has no unapplied membership entries.
         self._replaying = not (self._members.submitted and self._guard.is_leader)
-        # Entries that this node reports as applied must be on its disk, because the other nodes check that
-        # (docs/decisions/reverted-nodes.md).
-        self._journal.sync()
-        self._guard.acknowledge()
         try:
             self._journal.raise_floor(int(self._raft.raftLastApplied))
             self._raft.doTick(0)
@@ -348,6 +363,12 @@ class RaftNode:
         self._proposals.settle()
         self._failure.raise_if_any()
 
+    def _set_step_down_timeout(self) -> None:
+        """Set how long the library remains the leader without replies from a majority."""
+        former_s = self._former_timeout_s if self._now_s() < self._former_until_s else 0.0
+        timeout_s = max(former_s, self._settings.election_timeout_s_max)
+        self._library_settings.leaderFallbackTimeout = timeout_s + self._guard.patience_s
+
     def _update_learners(self) -> None:
         """As the leader, replicate to the non-voting nodes. The library must never know one as a member too."""
         if self._guard.is_leader:
@@ -359,6 +380,8 @@ class RaftNode:
         now = self._now_s()
         if self._failure.error is not None or self._closed:
             return now + 1.0
+        if self.awaits_space:
+            return now + SPACE_RETRY_S
         alone = self.members == {self._node_id} and self._raft.raftCommitIndex < self._journal.last_index
         if self._inbox or alone or self._guard.can_commit_more:
             return now
@@ -397,7 +420,7 @@ class RaftNode:
         if self._failure.error is not None or self._closed or self._inbox or not self._proposals.idle:
             return
         guard = self._guard
-        applied = self._raft.raftLastApplied == self._journal.last_index
+        applied = self._raft.raftLastApplied == self._journal.last_index and not self.awaits_space
         if applied and guard.idle and not (guard.reverted or guard.delays_commit or self._members.changing):
             guard.keep_alive.begin()
 
@@ -451,13 +474,22 @@ class RaftNode:
         self._set_library_times(fresh)
         # The leader has had no replies since its last heartbeat, so a shorter timeout could make it step down at once.
         # Keep the longer timeout for now.
-        self._library_settings.leaderFallbackTimeout = max(former.election_timeout_s_max, fresh.election_timeout_s_max)
-        self._fallback_from_s = self._now_s() + former.election_timeout_s_max
+        self._former_timeout_s = former.election_timeout_s_max
+        self._former_until_s = self._now_s() + former.election_timeout_s_max
 
     def _set_library_times(self, settings: RaftSettings) -> None:
         """Update the library's times, which it rereads on every use."""
         for name, value in _library_times(settings).items():
             setattr(self._library_settings, name, value)
+
+    def disk_probed(self, slow_ms: int) -> None:
+        """Use the health probe's sync time, which is 0 unless the disk is slow. An idle log measures nothing itself."""
+        self._guard.syncs.lasting_ms = slow_ms
+
+    @property
+    def slow_disks(self) -> dict[int, int]:
+        """See :attr:`SyncTimes.slow_disks`."""
+        return self._guard.syncs.slow_disks
 
     def forget_leader(self, node_id: int) -> None:
         """Handle the news that a node's process has definitely exited.
@@ -507,6 +539,8 @@ class RaftNode:
     def _refusal(self, command: bytes) -> str | None:
         if self._failure.error is not None or self._closed:
             return "this node's Raft log has stopped"
+        if self.awaits_space:
+            return "this node's data directory is full"
         if len(command) > self._settings.command_bytes_max:
             return f"the command has {len(command)} bytes; at most {self._settings.command_bytes_max} are allowed"
         if len(self._proposals) >= self._settings.pending_max:
@@ -514,9 +548,6 @@ class RaftNode:
         return None
 
     def _expire(self) -> None:
-        if self._now_s() >= self._fallback_from_s:
-            self._fallback_from_s = float("inf")
-            self._set_library_times(self._settings)
         self._proposals.expire()
         self._members.expire()
 
@@ -606,6 +637,10 @@ class RaftNode:
         return result
 
     def _compact_if_due(self) -> None:
+        if self._journal.compaction_failed:
+            self._journal.compaction_failed, self._compact_from_s = False, self._now_s() + COMPACTION_RETRY_S
+        if self._now_s() < self._compact_from_s:
+            return
         settled = self._raft.raftLastApplied - self._journal.first_index
         if settled >= self._settings.compaction_entries or (
             settled >= 10 and self._journal.size_bytes > self._settings.compaction_bytes
@@ -630,6 +665,9 @@ class RaftNode:
                 image=self._state_machine.snapshot(),
             )
             self._storage.write_synced(Path(path), encode_snapshot(snapshot))
+        except NoSpace:
+            self._journal.compaction_failed = True
+            raise
         except Exception as error:
             self._failure.record(error)
             raise
@@ -676,7 +714,13 @@ class RaftNode:
         return decode_snapshot(data, cluster_id=self._cluster_id, source=self._snapshot_path), data
 
     def _received_snapshot(self, blob: bytes, sender: int) -> Snapshot:
-        return decode_snapshot(blob, cluster_id=self._cluster_id, source=f"received from node {sender}")
+        snapshot = decode_snapshot(blob, cluster_id=self._cluster_id, source=f"received from node {sender}")
+        try:
+            # The library overwrites this temporary file next, and cannot continue if that fails.
+            self._storage.write_synced(self._snapshot_path.with_name(f"{SNAPSHOT_NAME}.1.tmp"), blob)
+        except NoSpace as error:
+            raise ClusterError("disk-full", f"The snapshot from node {sender} cannot be stored: {error}") from error
+        return snapshot
 
     def _die(self, error: Exception) -> None:
         self._failure.record(error)
@@ -713,7 +757,7 @@ class RaftNode:
 
     def remind(self, node_id: int, applied: int) -> None:
         """Tell a node how many commands it has previously reported as applied."""
-        if self._failure.error is None and not self._closed:
+        if self._failure.error is None and not self._closed and not self.awaits_space:
             self._guard.queue_message(node_id, wire.Reminder(applied))
 
     def _reminded(self, applied: int) -> None:
@@ -728,7 +772,7 @@ class RaftNode:
 
     @property
     def reached(self) -> RaftPosition:
-        """This node's term and log position, as stored on its disk."""
+        """This node's term and log position, as stored on its disk unless it ``awaits_space``."""
         return self._journal.getCurrentTerm(), self._journal.last_term, self._journal.last_index
 
     @property
@@ -739,12 +783,12 @@ class RaftNode:
     @property
     def leader(self) -> int | None:
         """The leader according to this node, which may be outdated."""
-        return self._guard.leader() if self._failure.error is None else None
+        return self._guard.leader() if self._failure.error is None and not self.awaits_space else None
 
     @property
     def is_leader_with_lease(self) -> bool:
-        """Whether this node is certainly the only leader now and has applied everything committed before its term."""
-        if self._failure.error is not None or self._closed or not self._guard.is_leader:
+        """Whether this node has the leader lease and has applied everything committed before its term."""
+        if self._failure.error is not None or self._closed or self.awaits_space or not self._guard.is_leader:
             return False
         settled = self._journal.term_at(self._raft.raftLastApplied) == self._raft.raftCurrentTerm
         return settled and self._guard.lease_until_s() > self._now_s()

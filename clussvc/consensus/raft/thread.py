@@ -62,10 +62,13 @@ class RaftThread:
         storage: FileStorage | None = None,
         prior: PriorProgress = NO_PRIOR_PROGRESS,
         on_progress: Callable[[RaftPosition, bool], None] = lambda reached, has_forgotten: None,
+        slow_sync_ms: Callable[[], int] = lambda: 0,
+        on_slow_disks: Callable[[dict[int, int]], None] = lambda sync_ms: None,
     ) -> None:
         """See :class:`RaftNode`. The state is restored on the caller's thread, so that errors are raised immediately.
 
         ``on_progress`` is called with the node's position and whether it is reverted, whenever either changes.
+        ``slow_sync_ms`` supplies :meth:`RaftNode.disk_probed`; ``on_slow_disks`` gets :attr:`RaftNode.slow_disks`.
         """
         self._node = RaftNode(
             node_id=node_id,
@@ -85,23 +88,20 @@ class RaftThread:
             prior=prior,
             wall_s=time.time,
         )
-        self._settings = settings
-        self._on_progress = on_progress
+        self._settings, self._on_leader_changed = settings, on_leader_changed
+        self._on_progress, self._slow_sync_ms, self._on_slow_disks = on_progress, slow_sync_ms, on_slow_disks
         self._reported_progress: tuple[RaftPosition, bool] | None = None
-        self._on_leader_changed = on_leader_changed
         self._reported_leader: tuple[int | None, bool] = (None, False)
         self._lock = threading.Lock()
         self._stepping = threading.Lock()
         """Held while the node is in use. It is taken before ``_lock``, and a receiving thread never waits for it."""
         self._wakeup = Wakeup()
         self._frames: deque[tuple[int, bytes]] = deque()
-        self._frame_bytes = 0
-        self._frames_dropped = 0
+        self._frame_bytes = self._frames_dropped = self._applied_index = 0
         self._defer_replies = False
         """Replies may wait for the next step, because waking the thread costs more than reading one."""
         self._calls: deque[Callable[[], None]] = deque()
         self._stopping = False
-        self._applied_index = 0
         self._view = _View(self._node)
         self._thread = threading.Thread(target=self._run, name=f"raft-{node_id}", daemon=True)
 
@@ -209,7 +209,7 @@ class RaftThread:
 
     @property
     def is_leader_with_lease(self) -> bool:
-        """Whether this node is certainly the leader at this moment."""
+        """Whether this node has the leader lease at this moment."""
         return boottime_s() < self._view.lease_until_s
 
     @property
@@ -273,15 +273,19 @@ class RaftThread:
 
     def _step(self, calls: deque[Callable[[], None]], frames: deque[tuple[int, bytes]], dropped: int) -> float:
         """Run a full step, and return when the next step of either kind is due."""
+        slow_disks = self._node.slow_disks
         self._node.count_dropped_frames(dropped)
         for call in calls:
             call()
         for sender, frame in frames:
             self._node.receive(sender, frame)
+        self._node.disk_probed(self._slow_sync_ms())
         self._node.step()
+        if self._node.slow_disks != slow_disks:
+            self._on_slow_disks(self._node.slow_disks)
         self._view = _View(self._node)
         prior = self._node.reached, self._node.reverted
-        if prior != self._reported_progress:
+        if prior != self._reported_progress and not self._node.awaits_space:
             self._reported_progress = prior
             self._on_progress(*prior)
         self._report_leader()

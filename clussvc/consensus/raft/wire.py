@@ -140,6 +140,16 @@ class Reminder(_Message, frozen=True, tag="m"):
     applied: Natural
 
 
+class SyncTime(_Message, frozen=True, tag="s"):
+    """The sender's recent sync time, and the lasting one that its health probe has found. 0 means a fast disk.
+
+    Older releases drop this message.
+    """
+
+    recent_ms: Natural
+    lasting_ms: Natural
+
+
 Message = (
     Append
     | Alive
@@ -154,6 +164,7 @@ Message = (
     | ForwardRequest
     | ForwardReply
     | Reminder
+    | SyncTime
 )
 
 _ENCODER = msgspec.msgpack.Encoder()

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.storage import AppendFile
+from clussvc.linux.space_reserve import RESERVE_BYTES, NoSpace
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +37,9 @@ class Disk:
         self._durable: dict[Path, int] = {}
         self._snapshot_names: dict[Path, bytes | None] = {}
         self.full = False
-        """Whether every write fails. Existing data can still be read and synced."""
+        """Whether writes find no space. Existing data can still be read and synced."""
+        self.reserve_bytes = RESERVE_BYTES
+        """How much can still be appended to journals while the disk is full."""
         self.writes_left: int | None = None
         """The number of writes that succeed before the power fails. None means no limit."""
         self.stalled_until_us = -1
@@ -61,8 +64,6 @@ class Disk:
         self._busy_until_us = self._now_us() + self.busy_us + 1000 * self.sync_ms
 
     def _operate(self) -> None:
-        if self.full:
-            raise OSError(errno.ENOSPC, "no space left on device")
         if self.writes_left is not None:
             self.writes_left -= 1
             if self.writes_left < 0:
@@ -82,6 +83,8 @@ class Disk:
         return _JournalFile(self, path)
 
     def write_synced(self, path: Path, data: bytes) -> None:
+        if self.full:
+            raise NoSpace(errno.ENOSPC, "no space left on device")
         self._operate()
         self._sync()
         if path.name.startswith(JOURNAL_NAME):
@@ -111,6 +114,10 @@ class Disk:
 
     def append(self, path: Path, data: bytes) -> None:
         """Append to a file. A failed write may be partly done."""
+        if self.full:
+            if len(data) > self.reserve_bytes:
+                raise NoSpace(errno.ENOSPC, "no space left on device")
+            self.reserve_bytes -= len(data)
         try:
             self._operate()
         except OSError:

@@ -29,6 +29,7 @@ import msgspec
 from clussvc.consensus.raft.persistence.entries import Entry, MembershipChange, membership_change
 from clussvc.consensus.raft.persistence.snapshot_file import REJOIN_REMEDY, WRONG_DIRECTORY_REMEDY, Snapshot
 from clussvc.consensus.raft.persistence.storage import FileStorage
+from clussvc.linux.space_reserve import NoSpace
 from clussvc.model.errors import ClusterError
 from clussvc.native import crc32c
 
@@ -89,6 +90,8 @@ class Journal:
         self._failed = False
         self._closed = False
         self.clear_allowed = False
+        self.compaction_failed = False
+        """Set when compaction finds no space. The journal then keeps its entries."""
         data = storage.read(path)
         if data is None:
             if not create:
@@ -132,7 +135,10 @@ class Journal:
             f"journal {self._path}: trim at {entryTo} leaves no entries"
         )
         if entryTo:
-            self.rewrite(self._entries[entryTo:])
+            try:
+                self.rewrite(self._entries[entryTo:])
+            except NoSpace:
+                self.compaction_failed = True
 
     @overload
     def __getitem__(self, item: int) -> Entry: ...
@@ -202,6 +208,11 @@ class Journal:
         return self._changes
 
     @property
+    def is_synced(self) -> bool:
+        """Whether every record is durable."""
+        return not self._unwritten
+
+    @property
     def only_entries_unsynced(self) -> bool:
         """Whether the term, the vote and every truncation are durable."""
         return len(self._unwritten) == self._unwritten_entries
@@ -222,15 +233,20 @@ class Journal:
         self._floor = max(self._floor, index)
 
     def sync(self) -> bool:
-        """Write the buffered records and wait until they are durable. Returns False if there were none. OSError is
-        fatal.
+        """Write the buffered records and wait until they are durable. Returns False if there were none.
+
+        After NoSpace, the records stay buffered for another call. Any other OSError is fatal.
         """
         assert not self._failed, f"journal {self._path}: used after a failed write"
         if not self._unwritten:
             return False
         data = b"".join(self._unwritten)
         self._failed = True
-        self._file.write(data)
+        try:
+            self._file.write(data)
+        except NoSpace:
+            self._failed = False
+            raise
         self._file.sync()
         self._failed = False
         self._size += len(data)
@@ -249,7 +265,11 @@ class Journal:
             records.append(_record(kind, payload, 0))
             size += len(records[-1])
         data = b"".join(records)
-        self._storage.replace(self._path, data)
+        try:
+            self._storage.replace(self._path, data)
+        except NoSpace:
+            self._failed = False
+            raise
         self._file.close()
         self._file = self._storage.append_to(self._path, size)
         self._failed = False

@@ -1,23 +1,26 @@
 """File operations for the Raft journal and snapshots.
 
 Everything that must survive a power loss goes through this interface, so tests can drop unsynced bytes, tear a write or
-fail the disk at any point. Nothing is retried: after a failed ``fdatasync`` the kernel may have dropped the dirty
-pages, so an error is fatal for the process (see "fsyncgate" in the PostgreSQL wiki).
+fail the disk at any point. Only a write that raises NoSpace is repeated. After a failed ``fdatasync`` the kernel may
+have dropped the dirty pages, so any other error is fatal for the process (see "fsyncgate" in the PostgreSQL wiki).
 """
 
 from __future__ import annotations
 
 import errno
 import os
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Protocol
+
+from clussvc.linux.space_reserve import NoSpace, is_no_space, with_reserve
 
 
 class AppendFile(Protocol):
     """An append-only file."""
 
     def write(self, data: bytes) -> None:
-        """Append all of ``data``; raises OSError."""
+        """Append all of ``data``. Raises NoSpace, after which the file is as before, or another OSError."""
 
     def sync(self) -> None:
         """Return when everything written is on stable storage; raises OSError."""
@@ -39,11 +42,14 @@ class FileStorage(Protocol):
         """
 
     def write_synced(self, path: Path, data: bytes) -> None:
-        """Overwrite a file in place and sync its content. Its directory entry is not yet durable."""
+        """Overwrite a file in place and sync its content. Its directory entry is not yet durable.
+
+        After NoSpace, the file does not exist.
+        """
 
     def replace(self, path: Path, data: bytes) -> None:
         """Replace the content of ``path`` atomically and durably: write a new file, sync, rename, and sync the
-        directory.
+        directory. After NoSpace, the old content remains.
         """
 
     def sync_file(self, path: Path) -> None:
@@ -53,10 +59,17 @@ class FileStorage(Protocol):
         """Make the entries of a directory durable."""
 
 
+def _write_all(descriptor: int, data: bytes) -> None:
+    view = memoryview(data)
+    while view:
+        view = view[os.write(descriptor, view) :]
+
+
 class DiskAppendFile:
     """An append-only file on a real disk."""
 
     def __init__(self, path: Path, size: int) -> None:
+        self._path, self._size = path, size
         self._descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)
         try:
             if os.fstat(self._descriptor).st_size != size:
@@ -67,9 +80,19 @@ class DiskAppendFile:
             raise
 
     def write(self, data: bytes) -> None:
-        view = memoryview(data)
-        while view:
-            view = view[os.write(self._descriptor, view) :]
+        with_reserve(self._path, lambda: self._append(data))
+        self._size += len(data)
+
+    def _append(self, data: bytes) -> None:
+        try:
+            _write_all(self._descriptor, data)
+        except OSError as error:
+            if is_no_space(error) and os.fstat(self._descriptor).st_size != self._size:
+                try:
+                    os.ftruncate(self._descriptor, self._size)
+                except OSError as failure:
+                    raise OSError(errno.EIO, f"a partial write cannot be removed: {failure.strerror}") from failure
+            raise
 
     def sync(self) -> None:
         os.fdatasync(self._descriptor)
@@ -95,14 +118,17 @@ class DiskStorage:
         return DiskAppendFile(path, size)
 
     def write_synced(self, path: Path, data: bytes) -> None:
-        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-        try:
-            view = memoryview(data)
-            while view:
-                view = view[os.write(descriptor, view) :]
+        with ExitStack() as stack:
+            try:
+                descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
+                stack.callback(os.close, descriptor)
+                _write_all(descriptor, data)
+            except OSError as error:
+                if not is_no_space(error):
+                    raise
+                path.unlink(missing_ok=True)
+                raise NoSpace(error.errno, error.strerror, str(path)) from error
             os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
 
     def replace(self, path: Path, data: bytes) -> None:
         # Sync the directory first as well. The library renames its snapshot without a sync, and that rename must be

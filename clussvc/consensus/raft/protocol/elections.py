@@ -35,6 +35,10 @@ TERM_S_MAX = 2**40
 ABSTENTION_TIMEOUTS = 6
 """For how many minimum election timeouts a leader that has resigned leaves the election to the others."""
 
+BACKOFF_S_MAX = 5.0
+BACKOFF_KEPT_S = 30.0
+"""The limit of the wait that fruitless elections add, and how long it applies after the last one."""
+
 _ANOTHER_ROUND = "pre-vote of another round or a non-member"
 
 
@@ -76,6 +80,11 @@ class Elections:
         self._supporters: set[int] = set()
         self._voters: tuple[int, set[int]] = (0, set())
         self.started = 0
+        self._synced_s = float("-inf")
+        """When this node's last slow sync ended."""
+        self._fruitless = 0, 0
+        """A commit index, and the number of elections that this node has taken part in without seeing it advance."""
+        self._backoff_s = self._backoff_until_s = 0.0
         self.reset_timer()
 
     # --- The current leader -------------------------------------------------------------------------------------------
@@ -85,7 +94,8 @@ class Elections:
         link = self._link
         if link.role == LEADER:
             return link.node_id
-        fresh = link.now_s() - self._leader_seen_s <= link.settings.election_timeout_s_max
+        limit_s = link.settings.election_timeout_s_max + link.syncs.allowance_s(link.node_id, self._leader)
+        fresh = link.now_s() - self._leader_seen_s <= limit_s
         return self._leader if fresh and self._leader_term == link.term else None
 
     @property
@@ -151,9 +161,38 @@ class Elections:
     # --- The election timer -------------------------------------------------------------------------------------------
 
     def reset_timer(self) -> None:
-        """Restart the election timer with a random timeout."""
-        shortest = self._link.settings.election_timeout_s
-        self.deadline_s = self._link.now_s() + self._rng.uniform(shortest, 2 * shortest)
+        """Restart the election timer with a random timeout.
+
+        Only this node's own disk extends it. So faster nodes campaign first, and replace a leader that alone is slow.
+        """
+        link = self._link
+        shortest = link.settings.election_timeout_s
+        self.deadline_s = (
+            link.now_s() + self._rng.uniform(shortest, 2 * shortest) + link.syncs.allowance_s(link.node_id)
+        )
+
+    @property
+    def patience_s(self) -> float:
+        """The extra time for answers that need a sync. The back-off covers nodes that do not report their syncs."""
+        backoff_s = self._backoff_s if self._link.now_s() < self._backoff_until_s else 0.0
+        return max(self._link.syncs.allowance_s(), backoff_s)
+
+    def synced_slowly(self) -> None:
+        """Restart the timers after a slow sync, because the messages that waited for it leave only now."""
+        before_s, self._synced_s = self.deadline_s, self._link.now_s()
+        self.reset_timer()
+        self.deadline_s = max(self.deadline_s, before_s)
+        self._await_outcome(VOTING_SHARE)
+
+    def voted(self) -> None:
+        """Wait for the election in which this node has voted. From the third without a commit, the wait doubles."""
+        link = self._link
+        count = self._fruitless[1] + 1 if self._fruitless[0] == link.committed else 1
+        self._fruitless = link.committed, count
+        if count > 2:
+            self._backoff_s = min(max(2 * self.patience_s, link.settings.election_timeout_s), BACKOFF_S_MAX)
+            self._backoff_until_s = link.now_s() + BACKOFF_KEPT_S
+        self.deadline_s += self.patience_s
 
     def _schedule_fast_election(self, from_s: float) -> None:
         """Schedule a pre-vote shortly after ``from_s``, staggered by node number.
@@ -168,7 +207,9 @@ class Elections:
 
     def _await_outcome(self, share: float) -> None:
         """Start no early pre-vote for this fraction of the election timeout."""
-        self._undecided_until_s = self._link.now_s() + share * self._link.settings.election_timeout_s
+        self._undecided_until_s = (
+            self._link.now_s() + share * self._link.settings.election_timeout_s + self._link.syncs.allowance_s()
+        )
 
     def start_pre_vote(self) -> None:
         """Start a pre-vote because the election timer has expired."""
@@ -234,6 +275,8 @@ class Elections:
         log_is_fresh = position >= (journal.last_term, journal.last_index)
         granted = message.term > link.term and log_is_fresh and not self._refuses(sender, message.term)
         granted = granted and self._votes.may_vote_for(*position)
+        # A request that has waited for a sync would disrupt the election or the commit that the sync was for.
+        granted = granted and link.now_s() >= self._synced_s + VOTING_SHARE * link.settings.election_timeout_s
         link.queue_message(sender, wire.PreVoteReply(message.round, link.term, granted))
         if sender not in link.other_members or link.role == LEADER or self._votes.reverted:
             return
@@ -269,6 +312,7 @@ class Elections:
         self._await_outcome(VOTING_SHARE)
         link.campaigning = True
         self.started += 1
+        self.voted()
         for peer in sorted(link.other_members & link.reachable | link.virtual_voters):
             link.open(peer)
         # The library's own timer may not have expired. It accepts timeout_now only from the node it regards as the

@@ -91,6 +91,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             connect=self._onNodeConnected,
             disconnect=self._onNodeDisconnected,
         )
+        self.syncs = self._link.syncs
         self._votes = VoteSafety(self._link, reverted=reverted)
         self._leadership = RaftLeader(self._link, read_snapshot)
         self._elections = Elections(
@@ -186,6 +187,11 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         """Return the time until which no other node can have been elected; see :meth:`RaftLeader.lease_until_s`."""
         return self._leadership.lease_until_s()
 
+    @property
+    def patience_s(self) -> float:
+        """See :attr:`Elections.patience_s`."""
+        return self._elections.patience_s
+
     def peer(self, node_id: int) -> RaftPeer:
         """Return the library's object for a node."""
         return self._link.peer(node_id)
@@ -260,6 +266,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             case "response_vote":
                 self._elections.cancel()
                 self._elections.reset_timer()
+                self._elections.voted()
                 self._link.queue_message(peer, wire.VoteReply(message["term"]))
             case other:
                 self.drops[f"sent {other}"] += 1
@@ -301,6 +308,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         self._link.close(node_id)
         self._leadership.transfers.drop(node_id)
         self._elections.peer_lost(node_id)
+        self.syncs.forget(node_id)
 
     def set_settings(self, settings: RaftSettings) -> None:
         """Use new times from now on. An election that is already scheduled keeps its deadline."""
@@ -337,6 +345,8 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
                 self._on_forward(sender, message)
             case wire.Reminder():
                 self._on_reminder(message.applied)
+            case wire.SyncTime():
+                self.syncs.receive(sender, message)
 
     def _receive_answer(self, sender: int, message: wire.AppendReply | wire.ChunkReply) -> None:
         link = self._link
@@ -350,11 +360,33 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
     def timer(self) -> None:
         """Start a pre-vote if the election timer has expired, and advance snapshot transfers."""
         now = self._stepped_s = self._link.now_s()
+        self._report_sync_time()
         self._leadership.transfers.drive(now)
         self._follower.installer.forget_older_terms()
         self._leadership.send_due_heartbeat(now)
         if self._link.role != LEADER and now >= self._elections.deadline_s:
             self._elections.start_pre_vote()
+
+    def sync(self) -> None:
+        """Sync the journal and measure how long that takes. Raises OSError."""
+        link, journal = self._link, self._link.journal
+        if journal.is_synced:
+            return
+        if link.role == LEADER and journal.only_entries_unsynced and link.only_appends_queued:
+            # The library counts the leader's own copy in its next tick, by which time that copy is durable (Raft
+            # dissertation, section 10.2.1).
+            self._send_queued()
+        began_s = link.now_s()
+        journal.sync()
+        slow = self.syncs.measured(link.now_s() - began_s, link.settings.election_timeout_s)
+        self._report_sync_time()
+        if slow:
+            self._elections.synced_slowly()
+
+    def _report_sync_time(self) -> None:
+        if (report := self.syncs.refresh()) is not None:
+            for peer in sorted(self._link.reachable):
+                self._send_frame(peer, wire.encode(report))
 
     def acknowledge(self) -> None:
         """Send a follower's replies before it applies earlier entries, which the leader need not wait for.
@@ -370,14 +402,10 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         self._votes.recover_if_caught_up()
         only_news = link.role == LEADER and link.only_heartbeats_queued
         held = self._commit_delay.holds(link.committed, self._stepped_s, only_news=only_news)
-        if not held and link.role == LEADER and journal.only_entries_unsynced and link.only_appends_queued:
-            # The library counts the leader's own copy in its next tick, by which time that copy is durable (Raft
-            # dissertation, section 10.2.1).
-            self._send_queued()
-        journal.sync()
+        self.sync()
         if link.virtual_voters:
             self._leadership.drive_virtual_voters(journal.last_index, self._elections.voters)
-            journal.sync()
+            self.sync()
         if not held:
             self._send_queued()
         self._leadership.reopen()

@@ -125,6 +125,9 @@ class RaftLeader:
 
         A majority received a message that this node sent at the echoed time or later. None of them votes for another
         node within the minimum election timeout after that (Raft dissertation, sections 4.2.3 and 6.4.1).
+
+        Slow disks extend the lease, which is then not exclusive. It selects the coordinator, and two coordinators are
+        safe under rule R1. Reads never rely on it.
         """
         if self._link.role != LEADER:
             return float("-inf")
@@ -134,7 +137,7 @@ class RaftLeader:
             if me in electorate:
                 echoes.append(float("inf"))
             best = max(best, sorted(echoes, reverse=True)[len(electorate) // 2])
-        return best + LEASE_SHARE * self._link.settings.election_timeout_s
+        return best + LEASE_SHARE * self._link.settings.election_timeout_s + self._link.syncs.allowance_s()
 
     def answered_since(self, followers: frozenset[int], sent_s: float) -> bool:
         """Return whether all these followers have answered a message that was sent at that time or later."""

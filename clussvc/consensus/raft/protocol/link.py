@@ -13,6 +13,7 @@ from typing import Any
 from clussvc.consensus.raft import wire
 from clussvc.consensus.raft.library import RaftPeer
 from clussvc.consensus.raft.persistence.journal import Journal
+from clussvc.consensus.raft.protocol.sync_times import SyncTimes
 from clussvc.consensus.raft.values import RaftSettings
 from clussvc.quorum.virtual_voter import is_virtual_voter
 
@@ -50,6 +51,7 @@ class LibraryLink:
         self.settings = settings
         self.journal = journal
         self.now_s = now_s
+        self.syncs = SyncTimes(node_id, now_s)
         self._seen = seen
         self._deliver = deliver
         self._connect = connect
