@@ -58,6 +58,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("ReportInterfaces", "restored_ms"): 14,
     ("NoteCertificate", "expires_ms"): 14,
     ("SetWitness", "credential"): 14,
+    ("NodeDown", "fence"): 15,
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
 
@@ -117,6 +118,8 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "RecordUndo": 14,
     "SetAllOwners": 14,
     "SetWitnessCredential": 14,
+    "CancelFencing": 15,
+    "ReportUnfencing": 15,
 }
 """The format version that introduced each later update, by tag."""
 
@@ -142,6 +145,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *later_fields("node"),
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
+        *("fence_pending", "unfence_failure"),
     ),
     "Group": (
         *later_fields("group"),

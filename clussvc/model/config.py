@@ -156,7 +156,7 @@ class Node:
     quarantined_until_ms: int = 0
     """The node is not admitted before this wall-clock time because it failed too often; 0 if not quarantined."""
     fence_failure: str = ""
-    """Why the last attempt to fence this incarnation failed. Cleared when the incarnation ends."""
+    """Why the last attempt to fence this incarnation failed. Cleared when it no longer has to be fenced."""
     interfaces: tuple[Interface, ...] = ()
     """This incarnation's latest report on each of its addresses. If empty, all addresses are assumed to work."""
     unsettled: bool = False
@@ -190,6 +190,10 @@ class Node:
     """The node attributes with the lifetime ``reboot``. They take precedence over permanent ones of the same name."""
     site: str = ""
     """The common property Site. Read it with :func:`clussvc.model.sites.site_of`, which knows the private one too."""
+    fence_pending: bool = False
+    """The node is down, and is still to be fenced. Set from functional level 3 on."""
+    unfence_failure: str = ""
+    """Why this incarnation could not unfence itself, as it last reported. Set from functional level 3 on."""
     weight: int = 1
     """0 if the node must not vote (NodeWeight). ``voter`` follows when the voters can be changed safely."""
     secret_properties: tuple[str, ...] = ()
@@ -593,6 +597,8 @@ class Config:
     """If true, an unreachable node that has fence devices counts as down only after it was fenced or an administrator
     confirmed that it is down.
     """
+    fencing_delay_s: int = 5
+    """How long a node must be unreachable before it is fenced."""
     fencing_tie_breaker: bool = False
     """If true, either of two nodes may continue alone after it has fenced the other."""
     fencing_tie_delay_s: int = 0

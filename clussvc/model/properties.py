@@ -188,6 +188,15 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         "fencing_required",
         "1: an unreachable node with fence devices counts as down only after it was fenced or confirmed to be down.",
     ),
+    PropertyDef(
+        name="FencingDelay",
+        kind="D",
+        attribute="fencing_delay_s",
+        default=5,
+        maximum=600,
+        level=3,
+        doc="Seconds that a node must be unreachable before it is fenced.",
+    ),
     _flag(
         "FencingTieBreaker",
         "fencing_tie_breaker",

@@ -32,6 +32,7 @@ _LABELS: Final = {
     "UtcOffsetMinutes": "Time zone offset",
     "DynamicVotes": "Adjust votes automatically",
     "FencingRequired": "Wait for fencing",
+    "FencingDelay": "Silence before a node is fenced",
     "FencingTieBreaker": "Fencing breaks a tie of two nodes",
     "FencingTieDelay": "Head start of the preferred node",
     "QuarantineThreshold": "Failures before quarantine",

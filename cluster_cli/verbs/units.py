@@ -98,7 +98,7 @@ COMMON: Final[Mapping[str, Quantity]] = {
         ("LooksAlivePollInterval IsAlivePollInterval", Quantity("ms", "default")),
         ("RetryPeriodOnFailure", Quantity("ms", "backoff")),
         ("TimingQuietPeriod QuarantinePeriod QuarantineDuration", Quantity("s")),
-        ("FailbackDelay FailoverDelay SuspendTimeout FencingTieDelay", Quantity("s")),
+        ("FailbackDelay FailoverDelay SuspendTimeout FencingDelay FencingTieDelay", Quantity("s")),
         ("UtcOffsetMinutes", Quantity("min", signed=True)),
         ("FailoverPeriod", Quantity("h")),
         ("FailbackWindowStart FailbackWindowEnd", Quantity(unset="none")),

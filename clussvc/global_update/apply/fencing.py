@@ -6,9 +6,17 @@ import re
 from dataclasses import replace
 
 from clussvc.global_update.checks.names import check_new_name
-from clussvc.global_update.result import Accepted, Result, event_records, find_node
-from clussvc.global_update.updates import CreateFenceDevice, DeleteFenceDevice, RecordFencing, SetFenceDeviceProperties
-from clussvc.model.config import Config, FenceDevice
+from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_node
+from clussvc.global_update.updates import (
+    CancelFencing,
+    CreateFenceDevice,
+    DeleteFenceDevice,
+    RecordFencing,
+    ReportUnfencing,
+    SetFenceDeviceProperties,
+)
+from clussvc.membership.fence_levels import fence_levels
+from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import Report, Severity, bad_property, fence_device_not_found, limit_reached, object_exists
@@ -54,7 +62,7 @@ def delete_fence_device(config: Config, update: DeleteFenceDevice) -> Result:
     left = {known: other for known, other in config.fence_devices.items() if known != device.id}
     message = f"Fence device {device.name} of node {config.node_name(device.node)} was deleted."
     return Accepted(
-        config=replace(config, fence_devices=left),
+        config=_without_impossible_fence(replace(config, fence_devices=left), device),
         records=event_records(
             "fence.deleted", message, kind="fence", subject=device.name, node=config.node_name(device.node)
         ),
@@ -72,7 +80,7 @@ def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of fence device {device.name} were set: {names}."
     return Accepted(
-        config=_with_device(config, changed),
+        config=_without_impossible_fence(_with_device(config, changed), device),
         records=event_records(
             "fence.properties", message, kind="fence", subject=device.name, node=config.node_name(device.node)
         ),
@@ -96,6 +104,42 @@ def record_fencing(config: Config, update: RecordFencing) -> Result:
             name, message, kind="node", subject=node, because=update.because, severity=severity, node=node
         ),
     )
+
+
+def cancel_fencing(config: Config, update: CancelFencing) -> Result:
+    """Cancel the pending fence of an incarnation, if there is one."""
+    node = config.nodes.get(update.node)
+    if node is None or node.incarnation != update.incarnation:
+        return Accepted(config=config)
+    return end_pending_fence(config, node, "it has reported that it runs no resources")
+
+
+def end_pending_fence(config: Config, node: Node, because: str, *, fenced: bool = False) -> Accepted:
+    """Record that a node that is down no longer has to be fenced. Does nothing unless its fence is pending."""
+    if not node.fence_pending:
+        return Accepted(config=config)
+    name, outcome = ("node.fenced", "was fenced") if fenced else ("node.fencing-cancelled", "will not be fenced")
+    message = f"Node {node.name} {outcome}: {because}."
+    return Accepted(
+        config=with_node(config, replace(node, fence_pending=False, fence_failure="")),
+        records=event_records(name, message, kind="node", subject=node.name, because=because, node=node.name),
+    )
+
+
+def _without_impossible_fence(config: Config, device: FenceDevice) -> Config:
+    """Cancel the pending fence of the device's node if it has no usable level left."""
+    node = config.nodes.get(device.node)
+    if node is None or fence_levels(config, node.id):
+        return config
+    return end_pending_fence(config, node, "it has no usable fence device").config
+
+
+def report_unfencing(config: Config, update: ReportUnfencing) -> Result:
+    """Store why a member cannot unfence itself. Does nothing if that incarnation has ended."""
+    node = config.nodes.get(update.node)
+    if node is None or not node.up or node.incarnation != update.incarnation:
+        return Accepted(config=config)
+    return Accepted(config=with_node(config, replace(node, unfence_failure=update.failure)))
 
 
 def _changed(

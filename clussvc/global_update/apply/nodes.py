@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import dependents
+from clussvc.global_update.apply.fencing import end_pending_fence
 from clussvc.global_update.apply.quorum.witness import closed_for_new_process
 from clussvc.global_update.checks.constraints import with_valid_limits
 from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
@@ -32,6 +33,7 @@ from clussvc.global_update.updates import (
     SetNodeProperties,
     StopNode,
 )
+from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Group, Move, Node
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.properties import common_changes, private_changes
@@ -111,6 +113,8 @@ def _next_incarnation(node: Node, update: NodeUp) -> Node:
         losses=() if node.quarantined_until_ms else node.losses,
         quarantined_until_ms=0,
         fence_failure="",
+        fence_pending=False,
+        unfence_failure="",
         up=True,
         joining=False,
         stopping=False,
@@ -223,19 +227,23 @@ def node_down(config: Config, update: NodeDown, at_ms: int) -> Result:
     if update.voters_version != config.voters_version and not update.stopped:
         # The majority was counted with other voters, or the timeout with another timing.
         return voters_changed()
+    if update.fence and fence_levels(config, node.id):
+        node = replace(node, fence_pending=True)
     return _declare_down(config, node, at_ms, because=update.because, stopped=update.stopped, silent=update.silent)
 
 
 def node_fenced(config: Config, update: NodeFenced, at_ms: int) -> Result:
-    """Declare a node down because this incarnation was fenced. Does nothing if the incarnation has already ended.
+    """Declare a node down because this incarnation was fenced. If it is already down, end its pending fence.
 
     The coordinator and an administrator may both fence the same node, and both must succeed.
     """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    if not node.up or update.incarnation != node.incarnation:
+    if update.incarnation != node.incarnation:
         return Accepted(config=config)
+    if not node.up:
+        return end_pending_fence(config, node, update.because, fenced=True)
     return _declare_down(config, node, at_ms, because=update.because, stopped=False)
 
 
@@ -258,7 +266,7 @@ def fencing_failed(config: Config, update: FencingFailed) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    if not node.up or update.incarnation != node.incarnation:
+    if not (node.up or node.fence_pending) or update.incarnation != node.incarnation:
         return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
     if node.fence_failure == update.because:
         return Accepted(config=config)
@@ -300,7 +308,7 @@ def report_node_fault(config: Config, update: ReportNodeFault) -> Result:
 
 
 def confirm_node_down(config: Config, update: ConfirmNodeDown, at_ms: int) -> Result:
-    """Declare a node down because an administrator confirms it (manual fencing). Does nothing if it is already down.
+    """Declare a node down because an administrator confirms it (manual fencing), or end its pending fence.
 
     DANGER: this cannot be verified. If the node is still running, its groups run twice (split brain) until its lease
     expires. The administrator must power it off first.
@@ -308,9 +316,9 @@ def confirm_node_down(config: Config, update: ConfirmNodeDown, at_ms: int) -> Re
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    if not node.up:
-        return Accepted(config=config)
     because = "an administrator confirmed that it does not run"
+    if not node.up:
+        return end_pending_fence(config, node, because)
     return _declare_down(config, node, at_ms, because=because, stopped=False)
 
 
@@ -320,7 +328,7 @@ def _declare_down(
     lost, quarantine_events = (node, ()) if stopped else _count_loss(config, node, at_ms)
     down = replace(lost, up=False, stopping=False, down_because=because, fence_failure="", unsettled=False)
     if config.level >= 2:
-        down = replace(down, down_ms=at_ms, stopped=stopped)
+        down = replace(down, down_ms=at_ms, stopped=stopped, unfence_failure="")
     cause = MoveCause.NODE_STOPPING if stopped else MoveCause.NODE_DOWN
     verb = "was stopped" if stopped else "went down"
     is_late = "no heartbeat" in because and config.follows_outage(at_ms)

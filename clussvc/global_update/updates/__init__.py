@@ -25,10 +25,12 @@ from clussvc.global_update.updates.cluster import (
     SetLevel,
 )
 from clussvc.global_update.updates.fencing import (
+    CancelFencing,
     CreateFenceDevice,
     DeleteFenceDevice,
     FenceStep,
     RecordFencing,
+    ReportUnfencing,
     SetFenceDeviceProperties,
 )
 from clussvc.global_update.updates.groups import (
@@ -123,6 +125,7 @@ __all__ = [
     "AllowStart",
     "AssignGroup",
     "Batch",
+    "CancelFencing",
     "ClearFailures",
     "ClearQuarantine",
     "CloseWitness",
@@ -179,6 +182,7 @@ __all__ = [
     "ReportStartTime",
     "ReportStates",
     "ReportSuspensions",
+    "ReportUnfencing",
     "ReportUnready",
     "RequestFailover",
     "ResourceFailure",
@@ -263,6 +267,8 @@ Update = (
     | NodeDown
     | NodeFenced
     | FencingFailed
+    | CancelFencing
+    | ReportUnfencing
     | ConfirmNodeDown
     | NodeSettled
     | ReportNodeFault

@@ -54,3 +54,22 @@ class RecordFencing:
     device: str
     step: FenceStep
     because: str
+
+
+@tagged("CancelFencing")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CancelFencing:
+    """A node that is down has reported that it runs nothing, so it no longer has to be fenced."""
+
+    node: NodeId
+    incarnation: int
+
+
+@tagged("ReportUnfencing")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportUnfencing:
+    """A member reports why it cannot unfence itself, or with an empty ``failure`` that the problem is over."""
+
+    node: NodeId
+    incarnation: int
+    failure: str

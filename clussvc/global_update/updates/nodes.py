@@ -38,6 +38,8 @@ class NodeDown:
     stopped: bool = False
     silent: bool = False
     """The node is only silent and may return, so its groups wait for their FailoverDelay."""
+    fence: bool = False
+    """The node has not reported that it runs nothing, so it is still to be fenced."""
 
 
 @tagged("NodeFenced")
