@@ -30,7 +30,7 @@ import structlog
 
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.net.freebind import bind_early
-from clussvc.membership.heartbeat import Heartbeat, PeerReport, ReceivedHeartbeat
+from clussvc.membership.heartbeat import Heartbeat, PeerNote, PeerReport, ReceivedHeartbeat
 from clussvc.membership.heartbeat_sender import SendHeartbeats
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -76,6 +76,34 @@ def health_bits(action: SendHeartbeats) -> int:
     return int(action.healthy) | FAULTS.index(action.fault) << 1
 
 
+class PayloadWriter:
+    """Passes the core's heartbeat payloads to the C extension."""
+
+    def __init__(self, native: Heartbeats) -> None:
+        self._native = native
+        self._watched: tuple[object, ...] = ()
+
+    def write(self, action: SendHeartbeats) -> None:
+        """Set the payload and extend its validity."""
+        self._native.set_notes(action.notes)
+        if self._watched != (action.watched, action.watch_ms):
+            self._watched = action.watched, action.watch_ms
+            self._native.watch(action.watched, action.watch_ms)
+        self._native.vouch(
+            until_ms=0 if action.suppressed else action.until_ms,
+            grants_until_ms=action.grants_until_ms,
+            interval_ms=action.interval_ms,
+            phase=PHASES.index(action.phase),
+            attempt=action.attempt,
+            incarnation=action.incarnation,
+            index=action.index,
+            voters_version=action.voters_version,
+            marks=health_bits(action),
+            at_once=action.at_once,
+            probe=action.probe,
+        )
+
+
 def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
     """Convert a heartbeat tuple from the C extension for the core."""
     (
@@ -93,6 +121,8 @@ def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
         level,
         received,
         marks,
+        notes,
+        withheld,
     ) = entry
     return ReceivedHeartbeat(
         heartbeat=Heartbeat(
@@ -109,9 +139,11 @@ def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
             fault=FAULTS[marks >> 1] if marks >> 1 < len(FAULTS) else HealthFault.OTHER,
             level=level,
             reports=tuple(map(_as_report, received)),
+            notes=tuple(map(PeerNote._make, notes)) if notes else (),
         ),
         received_ms=received_ms,
         acknowledged_ms=acknowledged_ms if acknowledged_ms >= 0 else None,
+        withheld=withheld,
     )
 
 

@@ -45,6 +45,9 @@ class LogEngine(Protocol):
     def use_quorum(self, quorum: Quorum) -> None:
         """Use changed settings of the same quorum."""
 
+    def resign(self, successor: int | None) -> None:
+        """Step down as the leader, in favour of this node or of any."""
+
     def forget_leader(self, node: int) -> None:
         """Handle the news that a node's process has definitely exited, so that an election need not wait for
         a timeout.
@@ -104,6 +107,9 @@ class NoEngine:
 
     peer_disconnected = forget_leader = peer_connected
 
+    def resign(self, successor: int | None) -> None:
+        """Do nothing."""
+
     def may_know(self, node: int) -> bool:
         return False
 
@@ -156,6 +162,7 @@ class RaftEngine:
         self.receive, self.propose = raft.receive, raft.propose
         self.peer_connected, self.peer_disconnected = raft.peer_connected, raft.peer_disconnected
         self.forget_leader, self.use_decision, self.remind = raft.forget_leader, raft.use_decision, raft.remind
+        self.resign = raft.resign
 
     def may_know(self, node: int) -> bool:
         statistics = self._raft.statistics()
@@ -221,6 +228,9 @@ class DiskEngine:
         self._quorum = quorum
         self._disk.set_log_size(quorum.max_log_kb)
         self.use_timing(self._timing)
+
+    def resign(self, successor: int | None) -> None:
+        """Do nothing, because an owner cannot give up the disk while it runs resources."""
 
     def forget_leader(self, node: int) -> None:
         """Do nothing, because a disk lease always has to expire, whatever is known about its owner."""

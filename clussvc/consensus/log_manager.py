@@ -342,6 +342,11 @@ class LogManager:
             if self._engine is not None:
                 self._engine.give_back()
 
+    def resign(self, successor: int | None) -> None:
+        with self._lock:
+            if self._engine is not None:
+                self._engine.resign(successor)
+
     def forget_leader(self, node: int) -> None:
         with self._lock:
             if self._engine is not None:

@@ -132,6 +132,13 @@ class ForgetLeader:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ResignLeadership:
+    """Step down as the Raft leader. The ``successor``, if there is one, stands for election before the others."""
+
+    successor: NodeId | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class AddLogMember:
     """Add a member to the replicated log. Repeated until LeadershipChanged lists the member."""
 
@@ -199,6 +206,7 @@ Action = (
     | SendQuorumChange
     | PrepareLastWill
     | ForgetLeader
+    | ResignLeadership
     | Propose
     | AddLogMember
     | RemoveLogMember

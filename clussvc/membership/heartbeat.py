@@ -20,6 +20,9 @@ s + lease, because the acknowledged heartbeat was sent before s. Any majority of
 so by s + lease the node knows that it has lost quorum, and by s + lease + budget <= e it has terminated all resources.
 A lost lease ends the incarnation, so no late message revives it. The argument depends only on the rates of the clocks.
 
+A node may *withhold* its acknowledgements from a peer that is being excluded. Such heartbeats give the peer no lease,
+so they do not end its silence either, and the proof is the same as if they were lost.
+
 Two rules limit where a silence can start:
 
 * Not before the reporter's current process started, nor before it began tracking the node. A restarted reporter may
@@ -40,6 +43,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass, replace
+from enum import IntFlag
 from heapq import heappush, heappushpop
 from typing import NamedTuple
 
@@ -63,6 +67,36 @@ class PeerReport(NamedTuple):
     """The newest sequence number received from that boot; 0 if there is none."""
     silent_ms: int
     """Time since that heartbeat, or since the reporter began tracking the node."""
+
+
+class NoteFlag(IntFlag):
+    """What a heartbeat's sender states about a peer. The values are sent as they are."""
+
+    WITHHELD = 1
+    """The sender does not acknowledge the peer's heartbeats, so its report on the peer shows a silence."""
+    EXCLUDED = 2
+    """The sender coordinates, and asks all nodes to withhold their acknowledgements from this incarnation."""
+    ENDED = 4
+    """The sender has read in the log that this incarnation has ended."""
+    HEARTBEATS_IN = 8
+    """The peer's heartbeats do not reach the sender."""
+    HEARTBEATS_OUT = 16
+    CONNECTION_IN = 32
+    """The peer's TCP connection to the sender fails."""
+    CONNECTION_OUT = 64
+
+
+class PeerNote(NamedTuple):
+    """A heartbeat's note on one other node. A healthy cluster sends none, and releases before 0.4.0 ignore them."""
+
+    node: NodeId
+    flags: int
+    incarnation: int
+
+
+NOTES_MAX = 32
+NOTES_LEVEL = 3
+"""A release that supports this functional level sends and obeys notes, whatever the level of the cluster is."""
 
 
 @hot_value
@@ -89,6 +123,7 @@ class Heartbeat:
     fault: HealthFault = HealthFault.NONE
     level: int = 0
     """The highest functional level that the sender's release supports; see :mod:`clussvc.model.levels`."""
+    notes: tuple[PeerNote, ...] = ()
 
     def receives(self, node: NodeId, within_ms: int) -> bool:
         """Return whether the sender reports a heartbeat from ``node`` that is at most this old."""
@@ -106,6 +141,8 @@ class ReceivedHeartbeat:
     received_ms: int
     acknowledged_ms: int | None
     """When this node sent the newest heartbeat that the peer acknowledges; None if unknown."""
+    withheld: bool = False
+    """Whether this node will never acknowledge it."""
 
 
 def remembered_later_boot(received: ReceivedHeartbeat, node: NodeId, *, boot: int, seq: int, quiet_ms: int) -> int:
@@ -129,6 +166,8 @@ class _Peer:
     """State of one peer. ``quiet_from_ms`` is the start of its current silence."""
 
     quiet_from_ms: int
+    unacknowledged_from_ms: int
+    """The start of the silence that counts for rule R3, which withheld heartbeats do not end."""
     ever_received: bool = False
     boot: int = 0
     boot_from_ms: int = 0
@@ -173,7 +212,7 @@ class HeartbeatTable:
                 reports = tuple(each for each in peer.last.reports if each.node != OTHER_NODES)
                 peer.last = replace(peer.last, reports=reports)
         for node in added:
-            self._peers[node] = _Peer(quiet_from_ms=now_ms)
+            self._peers[node] = _Peer(quiet_from_ms=now_ms, unacknowledged_from_ms=now_ms)
 
     def resume(self, leases_until_ms: Mapping[NodeId, int]) -> None:
         """Restore the leases of the previous process after an in-place restart."""
@@ -204,6 +243,8 @@ class HeartbeatTable:
         peer.ever_received = True
         if received.received_ms > peer.quiet_from_ms:
             peer.quiet_from_ms = received.received_ms
+        if not received.withheld:
+            peer.unacknowledged_from_ms = peer.quiet_from_ms
         peer.last = heartbeat
         self._extend_lease(peer, received)
         self._record_silences(peer, received)
@@ -333,7 +374,7 @@ class HeartbeatTable:
         """
         found = set()
         for node, peer in self._peers.items():
-            if now_ms - peer.quiet_from_ms >= least_ms:
+            if now_ms - peer.unacknowledged_from_ms >= least_ms:
                 found.add(node)
             for other, (start, end) in peer.silences.items() if peer.silences else ():
                 if end - start >= least_ms:
@@ -382,7 +423,7 @@ class HeartbeatTable:
             if voter == self._node:
                 peer = self._peers.get(node)
                 if peer is not None:
-                    yield peer.quiet_from_ms + (0 if peer.ever_received else newborn_grace_ms), now_ms
+                    yield peer.unacknowledged_from_ms + (0 if peer.ever_received else newborn_grace_ms), now_ms
                 continue
             reporter = self._peers.get(voter)
             if reporter and reporter.silences and node in reporter.silences:

@@ -13,7 +13,7 @@ announcing the old version until all longer leases have expired, so that it is n
 
 from __future__ import annotations
 
-from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.membership.heartbeat import HeartbeatTable, PeerNote
 from clussvc.model.config import Config
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import NodeId
@@ -55,6 +55,7 @@ class SendHeartbeats:
     """This node's health fault."""
     suppressed: bool = False
     """Send nothing although the core is alive: the node has withdrawn and is waiting to be declared down."""
+    notes: tuple[PeerNote, ...] = ()
     at_once: bool
     """Send a heartbeat immediately, because something has changed."""
     probe: bool
@@ -77,6 +78,7 @@ class HeartbeatPayload:
     healthy: bool
     fault: HealthFault
     suppressed: bool
+    notes: tuple[PeerNote, ...] = ()
 
 
 class HeartbeatSender:
@@ -190,6 +192,7 @@ class HeartbeatSender:
             healthy=payload.healthy,
             fault=payload.fault,
             suppressed=payload.suppressed,
+            notes=payload.notes,
             at_once=changed or probe,
             probe=probe,
             watched=watched,

@@ -167,7 +167,7 @@ py_lock_memory(PyObject *module, PyObject *unused)
 /* --- the module --------------------------------------------------------------------------------------------------- */
 
 /* Increment whenever the Python-facing interface changes. clussvc/native/__init__.py has the same number. */
-#define INTERFACE 2
+#define INTERFACE 3
 
 static PyMethodDef methods[] = {
     {"crc32c", py_crc32c, METH_VARARGS, "crc32c(data, crc=0) -> int"},

@@ -2,9 +2,9 @@ from typing_extensions import Buffer
 
 INTERFACE: int
 
-HeartbeatTuple = tuple[
-    int, int, int, int, int, int, int, int, int, int, bool, int, tuple[tuple[int, int, int, int], ...], int
-]
+_Reports = tuple[tuple[int, int, int, int], ...]
+_Notes = tuple[tuple[int, int, int], ...]
+HeartbeatTuple = tuple[int, int, int, int, int, int, int, int, int, int, bool, int, _Reports, int, _Notes, bool]
 
 NlbFlowTuple = tuple[int, bytes, int, bytes, int, int, int, int]
 """Which table, client and its port, server and its port, protocol, state, when it was last noted in ticks."""
@@ -31,6 +31,7 @@ class Heartbeats:
     def set_targets(self, targets: tuple[tuple[int, int, int, bool, str, int], ...], /) -> None: ...
     def use_keys(self, key: Buffer, other: Buffer, /) -> None: ...
     def watch(self, nodes: tuple[int, ...], watch_ms: int, /) -> None: ...
+    def set_notes(self, notes: _Notes, /) -> None: ...
     def vouch(
         self,
         *,

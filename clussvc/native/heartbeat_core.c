@@ -20,6 +20,7 @@ const char *const hb_outcome_names[HB_OUTCOMES] = {
     [HB_MALFORMED] = "dropped.malformed",
     [HB_STRANGER] = "dropped.stranger",
     [HB_REPLAYED] = "dropped.replayed",
+    [HB_WITHHELD] = "withheld",
 };
 
 /* --- bytes -------------------------------------------------------------------------------------------------------- */
@@ -122,9 +123,9 @@ hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t 
         peer->known = true;
         peer->watched = peer->ever_heard = false;
         peer->networks = peer->covered = 0;
-        peer->acknowledged_seq = 0;
+        peer->acknowledged_seq = peer->reported_boot = peer->reported_seq = 0;
         peer->gap_max_ms = 0;
-        peer->quiet_from_ms = now_ms;
+        peer->quiet_from_ms = peer->reported_from_ms = now_ms;
         for (unsigned network = 0; network < HB_NETWORKS_MAX; network++)
             peer->heard_ms[network] = -1;
     }
@@ -158,10 +159,26 @@ hb_vouch(struct hb_core *core, const struct hb_content *content, int64_t until_m
     core->probe = probe;
 }
 
+void
+hb_set_notes(struct hb_core *core, const struct hb_note *notes, size_t count)
+{
+    memcpy(core->notes, notes, count * sizeof *notes);
+    core->note_count = count;
+}
+
+static bool
+is_withheld(const struct hb_core *core, uint16_t node)
+{
+    for (size_t at = 0; at < core->note_count; at++)
+        if (core->notes[at].node == node && core->notes[at].flags & HB_NOTE_WITHHELD)
+            return true;
+    return false;
+}
+
 static uint32_t
 silent_ms(const struct hb_peer *peer, int64_t now_ms)
 {
-    int64_t silent = now_ms - peer->quiet_from_ms;
+    int64_t silent = now_ms - peer->reported_from_ms;
     /* Longer silences are capped at 49 days, which errs on the safe side. */
     return silent < 0 ? 0 : silent > UINT32_MAX ? UINT32_MAX : (uint32_t)silent;
 }
@@ -195,10 +212,21 @@ static uint8_t *
 put_report(uint8_t *at, const struct hb_peer *peer, int64_t now_ms)
 {
     at = put(at, peer->node, 2);
-    at = put(at, peer->ever_heard ? peer->boot : 0, 4);
-    at = put(at, peer->ever_heard ? peer->seq : 0, 4);
+    at = put(at, peer->ever_heard ? peer->reported_boot : 0, 4);
+    at = put(at, peer->ever_heard ? peer->reported_seq : 0, 4);
     at = put(at, silent_ms(peer, now_ms), 4);
     return put(at, peer->networks, 1);
+}
+
+/* Writes as many notes as fit beside `*count` reports, and adds them to the count. */
+static uint8_t *
+put_notes(const struct hb_core *core, uint8_t *at, size_t *count)
+{
+    for (size_t number = 0; number < core->note_count && *count < HB_NODES_MAX; number++, ++*count) {
+        const struct hb_note *note = &core->notes[number];
+        at = put(put(put(put(put(at, HB_NOTE_NODE, 2), note->node, 2), note->flags, 2), note->incarnation, 4), 0, 5);
+    }
+    return at;
 }
 
 static bool
@@ -226,6 +254,7 @@ prepare_short(struct hb_core *core, const uint8_t *full, int64_t now_ms)
     }
     if (!wanted)
         return;
+    at = put_notes(core, at, &count);
     at = put(put(put(put(put(at, HB_SUMMARY_NODE, 2), core->digest, 4), 1, 4), core->short_silence_ms, 4), 0, 1);
     memcpy(core->short_form, full, head);
     core->short_form[head - 1] = (uint8_t)count;
@@ -259,15 +288,17 @@ hb_compose(struct hb_core *core, int64_t now_ms, uint8_t out[HB_DATAGRAM_BYTES_M
                               level_in_flags(core) << HB_LEVEL_SHIFT);
     uint8_t *at = put_head(core, &core->content, core->seq, flags, out);
     out[HB_HEADER_BYTES] |= (uint8_t)((core->level - level_in_flags(core)) << HB_LEVEL_EXCESS_SHIFT);
-    uint8_t *count = at++;
-    *count = 0;
+    uint8_t *count_at = at++;
+    size_t count = 0;
     for (size_t number = 0; number < core->peer_count; number++) {
         const struct hb_peer *peer = &core->peers[number];
         if (!peer->known)
             continue;
-        ++*count;
+        count++;
         at = put_report(at, peer, now_ms);
     }
+    at = put_notes(core, at, &count);
+    *count_at = (uint8_t)count;
     if (core->known_count >= core->short_peers && core->level >= HB_SHORT_LEVEL)
         prepare_short(core, out, now_ms);
     core->probe = false;
@@ -300,8 +331,8 @@ sent_ms(const struct hb_core *core, uint64_t seq)
     return core->sent[seq % HB_SENT_MAX].seq == seq ? core->sent[seq % HB_SENT_MAX].ms : -1;
 }
 
-/* A queue record: u32 datagram length, i64 arrival time, i64 acknowledged time, the datagram without its tag. */
-#define RECORD_HEAD 20
+/* A queue record: u32 datagram length, i64 arrival time, i64 acknowledged time, u8 withheld, the untagged datagram. */
+#define RECORD_HEAD 21
 
 static void
 queue_copy_in(struct hb_core *core, size_t place, const uint8_t *data, size_t length)
@@ -337,14 +368,15 @@ queue_forget_oldest(struct hb_core *core)
 }
 
 static void
-queue_add(struct hb_core *core, const uint8_t *data, size_t length, int64_t received_ms, int64_t acknowledged_ms)
+queue_add(struct hb_core *core, const uint8_t *data, size_t length, int64_t received_ms, int64_t acknowledged_ms,
+          bool withheld)
 {
     while (core->queue_used + RECORD_HEAD + length > HB_QUEUE_BYTES) {
         queue_forget_oldest(core);
         core->overflowed++;
     }
     uint8_t head[RECORD_HEAD];
-    put(put(put(head, length, 4), (uint64_t)received_ms, 8), (uint64_t)acknowledged_ms, 8);
+    put(put(put(put(head, length, 4), (uint64_t)received_ms, 8), (uint64_t)acknowledged_ms, 8), withheld, 1);
     queue_copy_in(core, core->queue_used, head, RECORD_HEAD);
     queue_copy_in(core, core->queue_used + RECORD_HEAD, data, length);
     core->queue_used += RECORD_HEAD + length;
@@ -376,9 +408,20 @@ read_digest(uint16_t sender, const uint8_t *hearings, size_t count)
     for (size_t at = 0; at < count; at++, hearings += HB_HEARING_BYTES) {
         if (get(hearings, 2) == HB_SUMMARY_NODE)
             return (uint32_t)get(hearings + 2, 4);
-        digest += digest_of((uint16_t)get(hearings, 2));
+        if (get(hearings, 2) != HB_NOTE_NODE)
+            digest += digest_of((uint16_t)get(hearings, 2));
     }
     return digest;
+}
+
+static uint64_t
+read_notes_sum(const uint8_t *hearings, size_t count)
+{
+    uint64_t sum = 0;
+    for (size_t at = 0; at < count; at++, hearings += HB_HEARING_BYTES)
+        if (get(hearings, 2) == HB_NOTE_NODE)
+            sum = 31 * sum + get(hearings + 2, 8);
+    return sum;
 }
 
 /* Returns whether to wake the service: the peer's payload has changed, or a watched node is silent. */
@@ -397,7 +440,7 @@ is_news(struct hb_core *core, const struct hb_peer *peer, const struct hb_conten
     for (size_t at = 0; at < count; at++, hearings += HB_HEARING_BYTES) {
         const struct hb_peer *other = hb_find(core, (uint16_t)get(hearings, 2));
         if (other != NULL && other->known && other->watched && (int64_t)get(hearings + 10, 4) >= core->watch_ms &&
-            now_ms - other->quiet_from_ms >= core->watch_ms)
+            now_ms - other->reported_from_ms >= core->watch_ms)
             return true;
     }
     return false;
@@ -483,12 +526,22 @@ hb_receive(struct hb_core *core, const uint8_t *data, size_t length, int64_t rec
         if (network < HB_NETWORKS_MAX)
             peer->heard_ms[network] = received_ms;
     }
-    heard->news = is_news(core, peer, &content, new_boot, hearings, count, received_ms);
+    bool withheld = is_withheld(core, peer->node);
+    if (!withheld) {
+        peer->reported_boot = boot;
+        peer->reported_seq = seq;
+        if (lives)
+            peer->reported_from_ms = peer->quiet_from_ms;
+    }
+    uint64_t notes_sum = read_notes_sum(hearings, count);
+    heard->news = notes_sum != peer->notes_sum || is_news(core, peer, &content, new_boot, hearings, count, received_ms);
     heard->answer = (data[33] & HB_FLAG_PROBE) != 0;
     peer->content = content;
-    queue_add(core, data, length, received_ms, acknowledged_ms);
-    core->outcomes[HB_RECEIVED]++;
-    return HB_RECEIVED;
+    peer->notes_sum = notes_sum;
+    queue_add(core, data, length, received_ms, acknowledged_ms, withheld);
+    outcome = withheld ? HB_WITHHELD : HB_RECEIVED;
+    core->outcomes[outcome]++;
+    return outcome;
 }
 
 bool
@@ -510,9 +563,17 @@ hb_take(struct hb_core *core, struct hb_record *record)
     read_content(data, &record->content);
     record->grants = (data[33] & HB_FLAG_GRANTS) != 0;
     record->level = read_level(data);
-    record->count = data[50];
-    for (size_t number = 0; number < record->count; number++) {
-        const uint8_t *at = data + HB_HEADER_BYTES + HB_CONTENT_BYTES + number * HB_HEARING_BYTES;
+    record->withheld = head[20] != 0;
+    record->count = record->note_count = 0;
+    for (size_t place = 0; place < data[50]; place++) {
+        const uint8_t *at = data + HB_HEADER_BYTES + HB_CONTENT_BYTES + place * HB_HEARING_BYTES;
+        if (get(at, 2) == HB_NOTE_NODE) {
+            if (record->note_count < HB_NOTES_MAX)
+                record->notes[record->note_count++] =
+                    (struct hb_note){(uint16_t)get(at + 2, 2), (uint16_t)get(at + 4, 2), (uint32_t)get(at + 6, 4)};
+            continue;
+        }
+        size_t number = record->count++;
         record->heard[number].node = (uint16_t)get(at, 2);
         record->heard[number].boot = (uint32_t)get(at + 2, 4);
         record->heard[number].seq = (uint32_t)get(at + 6, 4);

@@ -30,7 +30,12 @@
  * (itself included), its sequence number is 1, and its silent_ms is the most that any of those nodes has been silent.
  * A peer gets short heartbeats only while its own newest heartbeat has the same digest and at least HB_SHORT_LEVEL.
  *
+ * A *note* is a report whose node is HB_NOTE_NODE. Its boot holds a node (low half) and flags about it, and its sequence
+ * number holds an incarnation; see clussvc/membership/heartbeat.py. Releases before 0.4.0 take it for a report on an
+ * unknown node. Notes come after the other reports, but before the summary.
+ *
  * Invariants:
+ * - While a note on a peer has HB_NOTE_WITHHELD, its heartbeats are queued, but the report on it is as if they were lost.
  * - No part of a datagram is used before its tag is verified, or if it is not newer than its sender's last known
  *   heartbeat (by boot, then sequence number).
  * - A heartbeat is composed only while the payload from the service's core is valid (hb_vouch).
@@ -65,6 +70,9 @@
 #define HB_SHORT_PEERS 15 /* The number of peers from which heartbeats are short, unless the caller sets another. */
 #define HB_SHORT_LEVEL 2  /* A release that supports this functional level understands short heartbeats. */
 #define HB_SUMMARY_NODE 0
+#define HB_NOTE_NODE 0xFFFF
+#define HB_NOTES_MAX 32
+#define HB_NOTE_WITHHELD 1 /* The other flags belong to the service. */
 
 #define HB_FLAG_PROBE 1  /* The sender wants an immediate reply. */
 #define HB_FLAG_GRANTS 2 /* The sender owns the quorum disk, so the heartbeat grants a lease. */
@@ -88,6 +96,7 @@ enum hb_outcome {
     HB_MALFORMED,
     HB_STRANGER, /* From an unknown node, or from this node itself. */
     HB_REPLAYED,
+    HB_WITHHELD, /* Received, but never acknowledged. */
     HB_OUTCOMES,
 };
 
@@ -103,6 +112,11 @@ struct hb_content {
     uint8_t marks; /* At most HB_MARKS_MAX. */
 };
 
+struct hb_note {
+    uint16_t node, flags;
+    uint32_t incarnation;
+};
+
 struct hb_peer {
     uint16_t node;
     bool known; /* In the current configuration. Former peers are kept only against replay. */
@@ -113,6 +127,9 @@ struct hb_peer {
     uint8_t level;    /* From its newest heartbeat, like the digest. */
     uint32_t digest;  /* Of the nodes that it tracks. */
     uint64_t boot, seq;
+    uint64_t reported_boot, reported_seq; /* Its newest heartbeat that we acknowledge. */
+    int64_t reported_from_ms;             /* The start of the silence that we report. */
+    uint64_t notes_sum;                   /* Changes when its notes do. */
     uint64_t acknowledged_seq; /* Our newest sequence number that it has acknowledged. */
     int64_t quiet_from_ms;
     int64_t gap_max_ms; /* The longest gap between its heartbeats since the last measurement. */
@@ -134,6 +151,8 @@ struct hb_core {
     int64_t watch_ms; /* Reports of a silence this long wake the service. Negative: none do. 0: all heartbeats do. */
     struct hb_content content;
     bool probe;
+    struct hb_note notes[HB_NOTES_MAX];
+    size_t note_count;
 
     uint64_t seq;
     struct {
@@ -183,6 +202,9 @@ struct hb_record {
         uint16_t node;
         uint32_t boot, seq, silent_ms;
     } heard[HB_NODES_MAX];
+    size_t note_count;
+    struct hb_note notes[HB_NOTES_MAX];
+    bool withheld;
 };
 
 void hb_init(struct hb_core *core, uint16_t node, uint64_t boot, const uint8_t key[HB_KEY_BYTES], uint8_t key_number);
@@ -192,6 +214,9 @@ bool hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int
 
 /* Sets the peers whose silence wakes the service once it has lasted watch_ms. */
 void hb_watch(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t watch_ms);
+
+/* Sets the notes of all later heartbeats. There are at most HB_NOTES_MAX. */
+void hb_set_notes(struct hb_core *core, const struct hb_note *notes, size_t count);
 
 /* Sets the payload, which is sent until until_ms and grants leases until grants_until_ms. */
 void hb_vouch(struct hb_core *core, const struct hb_content *content, int64_t until_ms, int64_t grants_until_ms,

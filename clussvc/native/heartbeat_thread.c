@@ -408,6 +408,26 @@ heartbeats_watch(PyObject *object, PyObject *args)
 }
 
 static PyObject *
+heartbeats_set_notes(PyObject *object, PyObject *args)
+{
+    Heartbeats *self = (Heartbeats *)object;
+    PyObject *wanted;
+    struct hb_note notes[HB_NOTES_MAX];
+    if (!PyArg_ParseTuple(args, "O!", &PyTuple_Type, &wanted))
+        return NULL;
+    Py_ssize_t count = PyTuple_Size(wanted);
+    if (count > HB_NOTES_MAX)
+        return PyErr_Format(PyExc_ValueError, "%zd notes; at most %d fit", count, HB_NOTES_MAX);
+    for (Py_ssize_t at = 0; at < count; at++)
+        if (!PyArg_Parse(PyTuple_GetItem(wanted, at), "(HHI)", &notes[at].node, &notes[at].flags, &notes[at].incarnation))
+            return NULL;
+    pthread_mutex_lock(&self->lock);
+    hb_set_notes(self->core, notes, (size_t)count);
+    pthread_mutex_unlock(&self->lock);
+    Py_RETURN_NONE;
+}
+
+static PyObject *
 heartbeats_vouch(PyObject *object, PyObject *args, PyObject *kwargs)
 {
     Heartbeats *self = (Heartbeats *)object;
@@ -445,6 +465,19 @@ heartbeats_vouch(PyObject *object, PyObject *args, PyObject *kwargs)
 }
 
 static PyObject *
+notes_of(const struct hb_record *record)
+{
+    PyObject *notes = PyTuple_New((Py_ssize_t)record->note_count);
+    for (size_t at = 0; notes != NULL && at < record->note_count; at++) {
+        const struct hb_note *note = &record->notes[at];
+        PyObject *item = Py_BuildValue("HHI", note->node, note->flags, note->incarnation);
+        if (item == NULL || PyTuple_SetItem(notes, (Py_ssize_t)at, item) < 0)
+            Py_CLEAR(notes);
+    }
+    return notes;
+}
+
+static PyObject *
 heartbeats_take(PyObject *object, PyObject *unused)
 {
     (void)unused;
@@ -467,12 +500,12 @@ heartbeats_take(PyObject *object, PyObject *unused)
         PyObject *entry =
             heard == NULL
                 ? NULL
-                : Py_BuildValue("LLHKKKbIKIObNb", (long long)record.received_ms, (long long)record.acknowledged_ms,
+                : Py_BuildValue("LLHKKKbIKIObNbNO", (long long)record.received_ms, (long long)record.acknowledged_ms,
                                 record.sender, (unsigned long long)record.boot, (unsigned long long)record.seq,
                                 (unsigned long long)record.content.incarnation, record.content.phase,
                                 record.content.attempt, (unsigned long long)record.content.index,
                                 record.content.voters_version, record.grants ? Py_True : Py_False, record.level, heard,
-                                record.content.marks);
+                                record.content.marks, notes_of(&record), record.withheld ? Py_True : Py_False);
         if (entry == NULL || PyList_Append(result, entry) < 0)
             Py_CLEAR(result);
         Py_XDECREF(entry);
@@ -723,6 +756,7 @@ static PyMethodDef heartbeats_methods[] = {
      "set_targets(((fd, node, peer's address, multicast, host, port), ...)): set the destinations."},
     {"use_keys", heartbeats_use_keys, METH_VARARGS, "use_keys(key, other): sign with key, accept both."},
     {"watch", heartbeats_watch, METH_VARARGS, "watch(nodes, watch_ms): whose silence wakes the service."},
+    {"set_notes", heartbeats_set_notes, METH_VARARGS, "set_notes(notes): set the notes of later heartbeats."},
     {"vouch", (PyCFunction)(void (*)(void))heartbeats_vouch, METH_VARARGS | METH_KEYWORDS,
      "vouch(...): set the heartbeat payload and its expiry."},
     {"take", heartbeats_take, METH_NOARGS, "take() -> list: heartbeats received since the last call, oldest first."},

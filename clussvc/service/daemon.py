@@ -17,7 +17,7 @@ import structlog
 
 from clussvc import codec
 from clussvc.admin.server import AdminServer, TlsSettings
-from clussvc.comms.heartbeats import PHASES, HeartbeatNetwork, health_bits
+from clussvc.comms.heartbeats import HeartbeatNetwork, PayloadWriter
 from clussvc.comms.interfaces import InterfaceWatcher
 from clussvc.comms.key_ring import KeyRing
 from clussvc.comms.named_certificate import load_named_certificate
@@ -42,6 +42,7 @@ from clussvc.core.actions import (
     Propose,
     ReleaseQuorumDisk,
     RemoveLogMember,
+    ResignLeadership,
     SeekQuorumDisk,
     SendQuorumChange,
     SetPeers,
@@ -197,7 +198,6 @@ class ClusterService(Runtime):
     # --- Construction -------------------------------------------------------------------------------------------------
 
     def _init_state(self) -> None:
-        self._watched: tuple[object, ...] = ()
         self._member_changes: dict[NodeId, tuple[str, Outcome]] = {}
         """The outcome of the latest Raft membership change, for each node."""
         self._has_lease_to_lose = False
@@ -317,6 +317,7 @@ class ClusterService(Runtime):
                 SwitchLog: self._logs.change,
                 SendQuorumChange: self._logs.send_change_notice,
                 PrepareLastWill: lambda action: self._will.set_incarnation(action.incarnation),
+                ResignLeadership: lambda action: self._logs.resign(action.successor),
                 ForgetLeader: lambda action: self._logs.forget_leader(int(action.node)),
                 SeekQuorumDisk: self._logs.contest,
                 ReleaseQuorumDisk: lambda action: self._logs.give_back(),
@@ -348,6 +349,7 @@ class ClusterService(Runtime):
             return await asyncio.to_thread(self._join_handler.answer, request)
 
         self._native = Heartbeats(file.node_id, boot, heartbeat_key, level=LEVEL_MAX, sent=sent)
+        self._payload = PayloadWriter(self._native)
         self._heartbeats = HeartbeatNetwork(
             native=self._native, cluster_id=file.cluster_id, listen=listen, on_news=self._inbox.nudge
         )
@@ -674,22 +676,7 @@ class ClusterService(Runtime):
             self._raise_priority()
         if not self.holds_quorum():
             self._reconnector.search(self._timing, self._clock.now_ms())
-        if self._watched != (action.watched, action.watch_ms):
-            self._watched = action.watched, action.watch_ms
-            self._native.watch(action.watched, action.watch_ms)
-        self._native.vouch(
-            until_ms=0 if action.suppressed else action.until_ms,
-            grants_until_ms=action.grants_until_ms,
-            interval_ms=action.interval_ms,
-            phase=PHASES.index(action.phase),
-            attempt=action.attempt,
-            incarnation=action.incarnation,
-            index=action.index,
-            voters_version=action.voters_version,
-            marks=health_bits(action),
-            at_once=action.at_once,
-            probe=action.probe,
-        )
+        self._payload.write(action)
 
     def _set_peers(self, action: SetPeers) -> None:
         if self._flags.observer_flag:

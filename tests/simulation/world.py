@@ -36,6 +36,7 @@ from clussvc.core.actions import (
     ReleaseQuorumDisk,
     RemoveLogMember,
     Reply,
+    ResignLeadership,
     SeekQuorumDisk,
     SendQuorumChange,
     SetPeers,
@@ -87,7 +88,7 @@ from clussvc.model.monitor_messages import LeaseExtended, MonitorDied, MonitorRe
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, Timing
-from clussvc.model.states import HealthFault, NodePhase, ResourceState
+from clussvc.model.states import NodePhase, ResourceState
 from clussvc.quorum.witness import QueryWitness
 from tests.simulation.checker import InvariantChecker
 from tests.simulation.components.health import HealthWatchers
@@ -749,7 +750,7 @@ class World:
             if action.phase is NodePhase.ASKING:
                 if action.attempt:
                     self.checker.admission_requested(machine, machine.boots, action.attempt)
-                elif action.fault is not HealthFault.NONE:
+                else:
                     self.checker.withdrawal_announced(machine, action.incarnation)
             machine.heartbeats.set_payload(action)
         elif type(action) is CommandMonitor:
@@ -784,6 +785,8 @@ class World:
                 self.log.contest(machine, action)
             case ReleaseQuorumDisk():
                 self.log.give_back(machine)
+            case ResignLeadership():
+                self.log.resign(machine, action.successor)
             case ForgetLeader():
                 self.log.forget_leader(machine, action.node)
             case StartMonitor():

@@ -491,6 +491,12 @@ class RaftNode:
         """See :attr:`SyncTimes.slow_disks`."""
         return self._guard.syncs.slow_disks
 
+    def resign(self, successor: int | None) -> None:
+        """Step down if this node is the leader. The ``successor`` stands for election before the others."""
+        if self._failure.error is None and not self._closed and self._guard.is_leader:
+            with node_context(self._context):
+                self._guard.resign(successor)
+
     def forget_leader(self, node_id: int) -> None:
         """Handle the news that a node's process has definitely exited.
 
@@ -567,8 +573,7 @@ class RaftNode:
         The leader cannot remove itself. If it is a non-voting node, it resigns, so that the next leader can.
         """
         if node_id == self._node_id and node_id in self._state_machine.non_voters and self.is_leader_with_lease:
-            with node_context(self._context):
-                self._guard.resign()
+            self.resign(None)
         self._change(node_id, done, adding=False)
 
     def _change(self, node_id: int, done: Done, *, adding: bool) -> None:

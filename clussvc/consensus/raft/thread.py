@@ -164,6 +164,10 @@ class RaftThread:
         call = partial(self._node.set_timing, heartbeat_ms=heartbeat_ms, election_timeout_ms=election_timeout_ms)
         self._enqueue(call, most=2 * CALLS_MAX)
 
+    def resign(self, successor: int | None) -> None:
+        """See :meth:`RaftNode.resign`."""
+        self._enqueue(partial(self._node.resign, successor))
+
     def forget_leader(self, node_id: int) -> None:
         """See :meth:`RaftNode.forget_leader`."""
         self._enqueue(partial(self._node.forget_leader, node_id), most=2 * CALLS_MAX)

@@ -114,6 +114,12 @@ class NewerTerm(_Message, frozen=True, tag="n"):
     term: Natural
 
 
+class Successor(_Message, frozen=True, tag="S"):
+    """Names the node that a resigning leader wants to be elected. Older releases drop this message."""
+
+    node: Natural
+
+
 class ForwardRequest(_Message, frozen=True, tag="f"):
     """A command forwarded to the leader. ``boot`` and ``request`` identify it, so a late reply cannot match another
     one.
@@ -161,6 +167,7 @@ Message = (
     | VoteRequest
     | VoteReply
     | NewerTerm
+    | Successor
     | ForwardRequest
     | ForwardReply
     | Reminder

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
-from clussvc.comms.heartbeats import PHASES, health_bits, parse_heartbeat
+from clussvc.comms.heartbeats import PayloadWriter, parse_heartbeat
 from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.membership.heartbeat_sender import SendHeartbeats
 from clussvc.model.ids import NodeId
@@ -46,6 +46,7 @@ class SimHeartbeats:
         """
         options = {"short_peers": 1} if short else {}
         self._native = Heartbeats(node, boot, KEY, level=LEVEL_MAX, sent=sent, **options)
+        self._payload = PayloadWriter(self._native)
         self._node = node
         self._clock = clock
         self._scheduler = scheduler
@@ -57,7 +58,6 @@ class SimHeartbeats:
         self._next_ms = 0
         self._timer = 0
         self._ended = False
-        self._watched: tuple[object, ...] = ()
         self._waiting: deque[tuple[bytes, NodeId, int, int | None, int]] = deque()
 
     def end(self) -> None:
@@ -70,22 +70,7 @@ class SimHeartbeats:
 
     def set_payload(self, action: SendHeartbeats) -> None:
         """Set the heartbeat payload and extend its validity."""
-        if self._watched != (action.watched, action.watch_ms):
-            self._watched = action.watched, action.watch_ms
-            self._native.watch(action.watched, action.watch_ms)
-        self._native.vouch(
-            until_ms=0 if action.suppressed else action.until_ms,
-            grants_until_ms=action.grants_until_ms,
-            interval_ms=action.interval_ms,
-            phase=PHASES.index(action.phase),
-            attempt=action.attempt,
-            incarnation=action.incarnation,
-            index=action.index,
-            voters_version=action.voters_version,
-            marks=health_bits(action),
-            at_once=action.at_once,
-            probe=action.probe,
-        )
+        self._payload.write(action)
         self._interval_ms = action.interval_ms
         if action.at_once or self._next_ms == 0 or self._next_ms > self._clock.now_ms + action.interval_ms:
             self._send()

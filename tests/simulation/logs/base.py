@@ -59,6 +59,9 @@ class LogModel(Protocol):
     def erase(self, machine: Machine) -> None:
         """Erase the machine's log, as when it is reinstalled."""
 
+    def resign(self, machine: Machine, successor: NodeId | None) -> None:
+        """Step down as the leader."""
+
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
         """Stop treating this node as the leader."""
 

@@ -217,6 +217,10 @@ class DiskQuorumLog:
             log, wanted = member.log, disk_timing(base_timing(timing.profile), hold_ms)
             self._soon(machine, lambda now_ms: log.set_timing(wanted, now_ms=now_ms))
 
+    def resign(self, machine: Machine, successor: NodeId | None) -> None:
+        """Fail: the owner of a quorum disk never resigns."""
+        raise AssertionError(successor)
+
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
         """Do nothing: a disk lease expires on its own."""
 

@@ -110,6 +110,11 @@ class OrderedLog:
     def erase(self, machine: Machine) -> None:
         """Do nothing: the model stores nothing on machines."""
 
+    def resign(self, machine: Machine, successor: NodeId | None) -> None:
+        if self._leader == machine.id:
+            self._lose_leader()
+            self._world.scheduler.later(20, lambda: self._elect(successor))
+
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
         """Do nothing: the model drops its leader as soon as that process exits."""
 
@@ -186,7 +191,7 @@ class OrderedLog:
             shortest_ms = self._world.timing.raft_election_ms
             self._world.scheduler.later(self._rng.uniform(shortest_ms, 2 * shortest_ms), self._elect)
 
-    def _elect(self) -> None:
+    def _elect(self, successor: NodeId | None = None) -> None:
         self._election_due = False
         if self._leader is not None:
             return
@@ -194,7 +199,7 @@ class OrderedLog:
         if not candidates:
             self._consider_election()
             return
-        self._leader = self._rng.choice(candidates)
+        self._leader = successor if successor in candidates else self._rng.choice(candidates)
         for machine in self._world.nodes.values():
             self._notify_leadership(machine)
             self._catch_up_soon(machine)

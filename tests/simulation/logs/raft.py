@@ -205,6 +205,12 @@ class RaftLog:
     def give_back(self, machine: Machine) -> None:
         """Do nothing: a majority quorum has no disk."""
 
+    def resign(self, machine: Machine, successor: NodeId | None) -> None:
+        member = self._members.get(machine.id)
+        if member is not None:
+            member.node.resign(successor)
+            self._wake(machine, member, 0)
+
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
         member = self._members.get(machine.id)
         if member is not None:

@@ -222,6 +222,9 @@ class SwitchingLog:
     def give_back(self, machine: Machine) -> None:
         self._current_log(machine).give_back(machine)
 
+    def resign(self, machine: Machine, successor: NodeId | None) -> None:
+        self._current_log(machine).resign(machine, successor)
+
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
         self._current_log(machine).forget_leader(machine, node)
 

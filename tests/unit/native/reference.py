@@ -19,6 +19,7 @@ NODES_MAX = 255
 DATAGRAM_BYTES_MAX = HEADER.size + CONTENT.size + NODES_MAX * PEER_REPORT.size + TAG_BYTES
 SENT_MAX = 256
 STOPPED = 5
+NOTE = 0xFFFF
 
 
 def signed(key: bytes, data: bytes) -> bytes:
@@ -34,6 +35,7 @@ class Peer:
     ever_heard: bool = False
     boot: int = 0
     seq: int = 0
+    reported: tuple[int, int] = (0, 0)
     quiet_from_ms: int = 0
     networks: int = 0
 
@@ -52,6 +54,7 @@ class ReferenceHeartbeats:
     vouched: tuple[int, int, int, int, int, int, int, int] | None = None
     """until_ms, grants_until_ms, phase, attempt, incarnation, index, voters_version, marks"""
     probe: bool = False
+    notes: tuple[tuple[int, int, int], ...] = ()
     taken: list[HeartbeatTuple] = field(default_factory=list)
 
     def set_peers(self, nodes: tuple[int, ...], now_ms: int) -> None:
@@ -61,6 +64,7 @@ class ReferenceHeartbeats:
             peer = self.peers.setdefault(node, Peer(known=False))
             if not peer.known:
                 peer.known, peer.ever_heard, peer.quiet_from_ms, peer.networks = True, False, now_ms, 0
+                peer.reported = 0, 0
 
     def compose(self, now_ms: int) -> bytes:
         if self.vouched is None or now_ms >= self.vouched[0]:
@@ -72,11 +76,14 @@ class ReferenceHeartbeats:
         self.sent.pop(self.seq - SENT_MAX, None)
         known = {node: peer for node, peer in self.peers.items() if peer.known}
         data = HEADER.pack(b"CLHB", 2, 0, self.node, self.boot, incarnation, self.seq)
-        data += CONTENT.pack(phase | max(self.level - 3, 0) << 3, flags, attempt, index, voters_version, len(known))
+        count = len(known) + len(self.notes)
+        data += CONTENT.pack(phase | max(self.level - 3, 0) << 3, flags, attempt, index, voters_version, count)
         for node, peer in known.items():
-            boot, seq = (peer.boot, peer.seq) if peer.ever_heard else (0, 0)
+            boot, seq = peer.reported if peer.ever_heard else (0, 0)
             silent_ms = min(max(now_ms - peer.quiet_from_ms, 0), 2**32 - 1)
             data += PEER_REPORT.pack(node, boot & 0xFFFFFFFF, seq & 0xFFFFFFFF, silent_ms, peer.networks)
+        for node, note_flags, of_incarnation in self.notes:
+            data += PEER_REPORT.pack(NOTE, node | note_flags << 16, of_incarnation, 0, 0)
         self.probe = False
         return signed(self.key, data)
 
@@ -119,12 +126,12 @@ class ReferenceHeartbeats:
                 acknowledged_ms = self.sent.get(heard_seq, -1)
                 break
         peer.boot, peer.seq = boot, seq
+        withheld = any(node == sender and note_flags & 1 for node, note_flags, _ in self.notes)
+        peer.reported = peer.reported if withheld else (boot, seq)
         if phase != STOPPED:
             peer.ever_heard, peer.networks = True, came_by
-            peer.quiet_from_ms = max(peer.quiet_from_ms, now_ms)
-        heard = tuple(
-            (node, heard_boot, heard_seq, silent_ms) for node, heard_boot, heard_seq, silent_ms, _ in hearings
-        )
+            peer.quiet_from_ms = peer.quiet_from_ms if withheld else max(peer.quiet_from_ms, now_ms)
+        heard = tuple(report[:4] for report in hearings if report[0] != NOTE)
         self.taken.append(
             (
                 now_ms,
@@ -141,9 +148,11 @@ class ReferenceHeartbeats:
                 level,
                 heard,
                 flags >> 2 & 15,
+                tuple((note[1] & 0xFFFF, note[1] >> 16, note[2]) for note in hearings if note[0] == NOTE),
+                withheld,
             )
         )
-        return "received", bool(flags & 1)
+        return "withheld" if withheld else "received", bool(flags & 1)
 
     def take(self) -> list[HeartbeatTuple]:
         taken, self.taken = self.taken, []

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from clussvc.comms.heartbeats import parse_heartbeat
 from clussvc.native import Heartbeats
 from tests.unit.native.reference import CONTENT, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 
@@ -69,6 +70,7 @@ steps = st.one_of(
     st.tuples(st.just("say"), st.sampled_from([1, 2, 3]), st.integers(0, 400), st.booleans()),
     st.tuples(st.just("deliver"), st.sampled_from([1, 2, 3]), st.integers(0, 30), st.booleans()),
     st.tuples(st.just("peers"), st.sampled_from([1, 2, 3]), st.integers(0, 3), st.booleans()),
+    st.tuples(st.just("notes"), st.sampled_from([1, 2, 3]), st.integers(0, 127), st.booleans()),
     st.tuples(st.just("will"), st.sampled_from([1, 2, 3]), st.integers(0, 3), st.booleans()),
     st.tuples(st.just("bend"), st.sampled_from([1, 2, 3]), st.integers(0, 10**6), st.booleans()),
 )
@@ -103,6 +105,9 @@ def test_the_c_core_matches_the_reference(script: list[tuple[str, int, int, bool
             data = native.compose_will(number)
             assert data == twin.compose_will(number)
             said.append(data)
+        elif what == "notes":
+            twin.notes = tuple((peer, number, 7) for peer in others[node] if flag)
+            native.set_notes(twin.notes)
         elif what == "peers":
             native.set_peers(others[node][:number], now_ms)
             twin.set_peers(others[node][:number], now_ms)
@@ -118,6 +123,26 @@ def test_the_c_core_matches_the_reference(script: list[tuple[str, int, int, bool
                 assert native.take() == twin.take()
     for node in others:
         assert natives[node].take() == twins[node].take()
+
+
+def test_a_withheld_heartbeat_is_never_acknowledged() -> None:
+    """Otherwise it would give a lease from within a silence that has already been reported."""
+    mine, peer = heartbeats(1), heartbeats(2, peers=(1, 3))
+    vouch(mine, 10_000)
+    vouch(peer, 10_000)
+    mine.receive(peer.compose(100), 100)
+    mine.set_notes(((2, 1, 5),))
+    assert mine.receive(peer.compose(200), 200)[0] == "withheld"
+    peer.receive(mine.compose(250), 250)
+    mine.set_notes(())
+    peer.receive(mine.compose(300), 300)
+    mine.receive(peer.compose(400), 400)
+    peer.receive(mine.compose(450), 450)
+
+    received = [parse_heartbeat(each) for each in peer.take()]
+    assert [each.acknowledged_ms for each in received] == [100, 100, 400]
+    assert [each.heartbeat.reports[0].silent_ms for each in received] == [150, 200, 50]
+    assert [each.heartbeat.notes for each in received] == [((2, 1, 5),), (), ()]
 
 
 def test_a_last_will_ends_its_boot_and_is_no_sign_of_life() -> None:

@@ -5,7 +5,7 @@ others whether they would vote for it, and the library campaigns only if a major
 heard from a leader grants neither votes nor pre-votes (*stickiness*). Leader leases depend on that.
 
 The messages are Raft's RequestVote and PreVote. The election timeout is randomized, so that a split vote rarely
-repeats. There is no Raft leadership transfer; a leader that must leave the log resigns.
+repeats. For a leadership transfer, the leader resigns and names a successor, which gets a head start.
 """
 
 from __future__ import annotations
@@ -25,6 +25,9 @@ FAST_ELECTION_STEP = 0.1
 
 The first node waits FAST_ELECTION_FIRST so that the others learn of it too. Each further node waits one step longer.
 """
+
+SUCCESSOR_STEPS = 4
+"""The head start of a named successor, in such steps."""
 
 VOTING_SHARE = 0.5
 """The fraction of the minimum election timeout for which a new connection does not interrupt a running election."""
@@ -85,6 +88,8 @@ class Elections:
         self._fruitless = 0, 0
         """A commit index, and the number of elections that this node has taken part in without seeing it advance."""
         self._backoff_s = self._backoff_until_s = 0.0
+        self.successor: int | None = None
+        """The node that the last leader named when it resigned."""
         self.reset_timer()
 
     # --- The current leader -------------------------------------------------------------------------------------------
@@ -106,7 +111,7 @@ class Elections:
     def leader_seen(self, leader: int, term: int) -> None:
         """Record a message from the leader."""
         self._leader_seen_s = self._link.now_s()
-        self._leader, self._leader_term = leader, term
+        self._leader, self._leader_term, self.successor = leader, term, None
         self.cancel()
         self.reset_timer()
 
@@ -114,7 +119,7 @@ class Elections:
         """Handle a change of the library's role."""
         link = self._link
         if new == LEADER:
-            self._leader, self._leader_term = link.node_id, link.term
+            self._leader, self._leader_term, self.successor = link.node_id, link.term, None
             link.campaigning = False
             for peer in sorted(link.other_members & link.reachable):
                 link.open(peer)
@@ -201,6 +206,8 @@ class Elections:
         """
         link = self._link
         turn = sum(1 for other in link.other_members - {self._leader} if other < link.node_id)
+        if self.successor is not None:
+            turn = 0 if self.successor == link.node_id else turn + SUCCESSOR_STEPS
         pause = min(FAST_ELECTION_FIRST + turn * FAST_ELECTION_STEP, 1.0)
         soon = max(from_s, link.now_s()) + pause * link.settings.election_timeout_s
         self.deadline_s = min(self.deadline_s, soon)
@@ -232,12 +239,14 @@ class Elections:
         """Return whether this node is a member that may stand for election. A learner's own vote must never count."""
         return not self.must_wait_for_the_log() and self._is_member() and self._link.now_s() >= self._abstain_until_s
 
-    def resign(self) -> None:
+    def resign(self, successor: int | None) -> None:
         """Step down as the leader, and give the other members time to elect one of themselves."""
         link = self._link
         self._abstain_until_s = link.now_s() + ABSTENTION_TIMEOUTS * link.settings.election_timeout_s
         self.adopt_term(link.node_id, link.term + 1)
         for peer in sorted(link.other_members):
+            if successor is not None:
+                link.queue_message(peer, wire.Successor(successor))
             link.queue_message(peer, wire.NewerTerm(link.term))
 
     def receive_newer_term(self, sender: int, term: int) -> None:

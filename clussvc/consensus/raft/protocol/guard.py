@@ -145,9 +145,9 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         """See :meth:`Elections.raise_term`."""
         self._elections.raise_term()
 
-    def resign(self) -> None:
+    def resign(self, successor: int | None) -> None:
         """See :meth:`Elections.resign`."""
-        self._elections.resign()
+        self._elections.resign(successor)
 
     def awaits_membership(self) -> bool:
         """Return whether this is a joining node that the log has never listed as a member."""
@@ -339,6 +339,8 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
                 self._elections.receive_vote_request(sender, message)
             case wire.VoteReply():
                 self._elections.receive_vote(sender, message)
+            case wire.Successor():
+                self._elections.successor = message.node
             case wire.NewerTerm():
                 self._elections.receive_newer_term(sender, message.term)
             case wire.ForwardRequest() | wire.ForwardReply():
