@@ -19,6 +19,7 @@ from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.messages import DiskEvent
 from clussvc.quorum.witness import WitnessAnswered
+from clussvc.resources.monitor_session import ResourcesReleased
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -120,7 +121,7 @@ class MonitorReported:
     """A report from a resource monitor. ``monitor`` is empty for the default monitor, otherwise its resource's id."""
 
     monitor: str
-    report: MonitorReport
+    report: MonitorReport | ResourcesReleased
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -112,6 +112,7 @@ class NodeCore:
     * ``found`` is the first update of a new cluster, proposed while the log is empty. Its request id becomes the
       cluster id.
     * ``leftovers`` names the monitors of a previous service process that may have left resources running.
+    * ``still_running`` holds the resources whose processes were found running, each with its monitor.
     * ``probe`` is the initial result of probing the node's disk.
     * ``endpoint`` is this node's endpoint from its configuration file, which the core records in the log.
     * ``outage`` is the one that began with the end of the previous service process, if its start is known.
@@ -131,6 +132,7 @@ class NodeCore:
         quorum: Quorum | None = None,
         found: tuple[RequestId, CreateCluster] | None = None,
         leftovers: Collection[str] = (DEFAULT_MONITOR,),
+        still_running: Mapping[ResourceId, str] | None = None,
         probe: NodeProbeResult | None = None,
         endpoint: Endpoint | None = None,
         outage: OpenOutage | None = None,
@@ -142,6 +144,7 @@ class NodeCore:
         self._quorum = QuorumState(context, quorum or Quorum())
         self._network = PeerNetwork(context, peers, endpoint)
         self._resources = LocalResources(context, leftovers)
+        self._resources.found_running(still_running or {}, outage.began_ms if outage else 0)
         self._health = HealthSupervisor(context, self._quorum, self._network, probe)
         self._health.lost_log = lost_log
         self._heartbeats = HeartbeatControl(context, self._quorum, self._health)
@@ -628,7 +631,7 @@ class NodeCore:
         """Finish or time out the clean-up after an incarnation, and request admission when the node is ready."""
         context, admission, monitors = self._context, self._context.admission, self._resources.monitors
         clean = monitors.clean
-        if not clean and (overdue := admission.overdue(context.now_ms)) and monitors.may_run:
+        if not clean and (overdue := admission.overdue(context.now_ms)) and monitors.may_act:
             # A monitor that is still starting runs nothing, however long that takes, so it is no reason to self-fence.
             context.actions.append(FenceSelf(reason=overdue))
         if clean and admission.cleaning_up:

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import assert_never
 
 from clussvc.core.actions import FenceSelf, LogRecord
 from clussvc.core.context import NodeContext
 from clussvc.core.events import MonitorReported, ResourcesReported
+from clussvc.global_update.apply.suspension import overlap_record
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.notice_queue import NoticeQueue
 from clussvc.global_update.updates import (
     Batch,
+    EndedSuspension,
     GroupReleased,
+    Overlap,
+    ReportOverlaps,
     ReportStates,
     ReportSuspensions,
     RequestFailover,
@@ -21,12 +25,13 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.groups.owner.failure_queue import FailureQueue
+from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, LEFTOVERS, OverlapTracker
 from clussvc.groups.owner.owned_groups import LINES_PER_REPORT_MAX, OwnedGroups
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import SUSPENSION_LEVEL
 from clussvc.groups.owner.suspension_queue import SuspensionQueue
 from clussvc.model.config import Config
-from clussvc.model.ids import RequestId
+from clussvc.model.ids import RequestId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
     CrashCleanupFinished,
@@ -47,7 +52,7 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.reports import Report, Severity
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.resources.checkpoints import is_checkpoint
-from clussvc.resources.monitor_session import MonitorSession, log_record_of
+from clussvc.resources.monitor_session import MonitorSession, ResourcesReleased, log_record_of
 from clussvc.resources.property_changes import PropertyChanges
 from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
 
@@ -79,7 +84,11 @@ class LocalResources:
         self.monitors = MonitorSession(leftovers, context.now_ms)
         self._failures = FailureQueue()
         self.suspended = SuspendedGroups(context.node)
-        self._ended_suspensions = SuspensionQueue()
+        self._ended_suspensions: SuspensionQueue[EndedSuspension] = SuspensionQueue()
+        self._releases = OverlapTracker(context.node)
+        self._overlaps: SuspensionQueue[Overlap] = SuspensionQueue()
+        self._lease_until_ms: int | None = None
+        """The latest known expiry of this incarnation's lease."""
         self.groups = self._no_groups()
         self._properties = PropertyChanges()
         self._sync_sets = SyncSetProposals(context.node)
@@ -116,16 +125,24 @@ class LocalResources:
         """Start afresh from the assignments in ``config``."""
         self.groups = self._no_groups()
         self.suspended.recheck()
+        self._lease_until_ms = None
+        self._queue_overlaps(config)
         self.apply_config(config)
 
     def apply_config(self, config: Config) -> None:
         """Follow the assignments of a new configuration. The node must be active."""
+        if self._context.admission.membership_end_reason(self._context.member):
+            # Afterwards it is no longer known which groups were running.
+            self.declared_down()
         self.groups.update_config(config)
         self.report_due = True
 
     def end_incarnation(self, reason: str, *, suspend: bool, stalled_from_ms: int | None) -> None:
         """Drop all groups and have the monitors terminate everything, or with ``suspend``, suspend what they can."""
         context, groups = self._context, self.groups
+        lease_ended_ms = context.now_ms if self._lease_until_ms is None else self._lease_until_ms
+        self._expect_release(lease_ended_ms + context.timing.release_budget_ms, LATE)
+        self.monitors.end_restart_pauses(context.now_ms)
         self.groups = self._no_groups()
         if suspend:
             self.suspended.hold(groups.suspensions(reason, context.now_ms), context.now_ms, stalled_from_ms)
@@ -168,6 +185,33 @@ class LocalResources:
         """Discard the synchronous set requests of an incarnation that has ended."""
         self._sync_sets.clear()
 
+    # --- possible overlaps ------------------------------------------------------------------------------------------
+
+    def declared_down(self) -> None:
+        """Note that the others have ended this incarnation although its lease is valid. Call it before the release."""
+        self._expect_release(self._context.now_ms, DECLARED_DOWN)
+
+    def found_running(self, resources: Mapping[ResourceId, str], since_ms: int) -> None:
+        """Note the resources, with their monitors, that have run since a service was last alive at ``since_ms``."""
+        config = self._context.config
+        if config is None:
+            return
+        for resource in sorted(resources.keys() & config.resources.keys()):
+            group = config.groups[config.resources[resource].group]
+            self._releases.expect(group, resources.values(), since_ms, LEFTOVERS)
+
+    def _expect_release(self, due_ms: int, cause: str) -> None:
+        for running in (*self.groups.suspensions(cause, self._context.now_ms), *self.suspended.resuming()):
+            self._releases.expect(running.group, (held.monitor for held in running.held.values()), due_ms, cause)
+
+    def _queue_overlaps(self, config: Config) -> None:
+        """Queue the overlaps for the event history. Below its functional level, only the service log gets them."""
+        context, overlaps = self._context, self._releases.take(config)
+        if allowed_at_level(config, ReportOverlaps(node=context.node, overlaps=())):
+            self._overlaps.extend(overlaps)
+        else:
+            context.actions += [LogRecord(record=overlap_record(config, each, context.name)) for each in overlaps]
+
     # --- monitors ---------------------------------------------------------------------------------------------------
 
     def update_monitors(self) -> None:
@@ -187,6 +231,7 @@ class LocalResources:
     def extend_leases(self, until_ms: int) -> None:
         """Pass the expiry of the quorum lease on to the monitors' deadman timers."""
         context = self._context
+        self._lease_until_ms = until_ms
         stopping = context.phase is NodePhase.STOPPING
         context.actions += self.monitors.extend_leases(until_ms, context.timing, context.now_ms, stopping=stopping)
 
@@ -227,6 +272,9 @@ class LocalResources:
                 self._cleanup_finished(name, report)
             case MonitorDied():
                 self._monitor_died(name, report)
+            case ResourcesReleased():
+                self.monitors.handle_released(name)
+                self._releases.released(name, report.at_ms)
             case DeadmanFired():
                 return self._deadman_fired(name)
             case MonitorCommandRefused(ending=True) if context.admission.active:
@@ -274,6 +322,7 @@ class LocalResources:
             context.actions.append(FenceSelf(reason=f"these resources could not be terminated: {left}"))
             # Termination is retried. Until it succeeds, none of this monitor's resources counts as stopped (rule R1).
             return
+        self._releases.released(name, context.now_ms)
         self.suspended.monitor_answered(name, report)
         if self.monitors.take_crash_flag(name) and context.admission.active:
             self.groups.monitor_cleaned(name, report.undoing, context.now_ms)
@@ -337,6 +386,9 @@ class LocalResources:
         if queue := self._ended_suspensions:
             report = ReportSuspensions(node=self._context.node, suspensions=queue.batch())
             queue.request = self._context.propose("suspensions", report, request=queue.request) or queue.request
+        if overlaps := self._overlaps:
+            update = ReportOverlaps(node=self._context.node, overlaps=overlaps.batch())
+            overlaps.request = self._context.propose("overlaps", update, request=overlaps.request)
         if (notice := self._notices.first) is not None:
             self._notices.request = self._context.propose("notice", notice, request=self._notices.request)
 
@@ -445,7 +497,9 @@ class LocalResources:
     def open_requests(self) -> tuple[RequestId, ...]:
         """The request ids that are reused for retries until the log answers them."""
         requests = self._failures.request, *self._properties.requests, *self._sync_sets.requests, self._notices.request
-        return tuple(each for each in (*requests, self._ended_suspensions.request) if each is not None)
+        return tuple(
+            each for each in (*requests, self._ended_suspensions.request, self._overlaps.request) if each is not None
+        )
 
     def request_decided(self, request: RequestId, refusal: Report | None) -> None:
         """Complete whatever was proposed under ``request``."""
@@ -459,6 +513,7 @@ class LocalResources:
                 self._notices.add(EventReported(resource=change.resource, text=refusal.message, error=True), config)
         self._notices.settled(request)
         self._ended_suspensions.settled(request)
+        self._overlaps.settled(request)
         if config is not None:
             context.actions += self._sync_sets.settled(request, refusal, config)
 

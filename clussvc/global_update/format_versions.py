@@ -120,6 +120,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "SetWitnessCredential": 14,
     "CancelFencing": 15,
     "ReportUnfencing": 15,
+    "ReportOverlaps": 15,
 }
 """The format version that introduced each later update, by tag."""
 

@@ -65,6 +65,16 @@ class StopMonitor:
     monitor: str
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResourcesReleased:
+    """No resource of a monitor has acted since ``at_ms``.
+
+    The service adds this to DeadmanFired, and to MonitorDied if it has itself made everything harmless.
+    """
+
+    at_ms: int
+
+
 @hot_value
 class CommandMonitor:
     """Send a command to a monitor."""
@@ -111,6 +121,8 @@ class MonitorSession:
         self._wants_separate: set[ResourceId] = set()
         """The resources of the most recent configuration."""
         self._separate: frozenset[str] = frozenset()
+        self._harmless: set[str] = set()
+        """Monitors that died, whose resources the service has released, and whose successors have yet to reply."""
         self.start_needed = False
         """A resource waits for a monitor that may have to be started."""
 
@@ -125,6 +137,11 @@ class MonitorSession:
     def may_run(self) -> bool:
         """True if something started by this node's monitors may still be running."""
         return self._pool.may_run
+
+    @property
+    def may_act(self) -> bool:
+        """Like ``may_run``, without the leftovers that the service has made harmless. They need no self-fencing."""
+        return any((each.may_run or each.undoing) and each.name not in self._harmless for each in self._pool)
 
     @property
     def isolated(self) -> Collection[ResourceId]:
@@ -201,7 +218,22 @@ class MonitorSession:
 
     def handle_terminated(self, name: str, report: EverythingTerminated, now_ms: int) -> bool:
         """Handle the reply to TerminateEverything. Returns False if the reply is stale."""
-        return self._pool.handle_terminated(name, report, now_ms)
+        current = self._pool.handle_terminated(name, report, now_ms)
+        if current:
+            self._harmless.discard(name)
+        return current
+
+    def handle_released(self, name: str) -> None:
+        """Handle ResourcesReleased. A monitor that is alive must still answer by itself."""
+        monitor = self._pool.get(name)
+        if monitor is not None and not monitor.started:
+            self._harmless.add(name)
+
+    def end_restart_pauses(self, now_ms: int) -> None:
+        """Start at once the successors on which a release depends."""
+        for monitor in self._pool:
+            if monitor.start_at_ms is not None and monitor.may_run and monitor.name not in self._harmless:
+                monitor.start_at_ms = now_ms
 
     def take_crash_flag(self, name: str) -> bool:
         """Return whether the monitor has just cleaned up after a crashed predecessor, and clear that flag."""

@@ -1,11 +1,11 @@
-"""Handlers for reports of suspensions and of start times."""
+"""Handlers for reports of suspensions, overlaps and start times."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_node, with_groups
-from clussvc.global_update.updates import EndedSuspension, ReportStartTime, ReportSuspensions
+from clussvc.global_update.updates import EndedSuspension, Overlap, ReportOverlaps, ReportStartTime, ReportSuspensions
 from clussvc.model.config import Config
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
@@ -41,6 +41,32 @@ def _records(ended: EndedSuspension, group: str, node: str) -> tuple[Record, ...
         severity=Severity.WARNING,
         node=node,
     )
+
+
+def report_overlaps(config: Config, update: ReportOverlaps) -> Result:
+    """Add one event for each overlap of a group that still exists."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    known = (overlap for overlap in update.overlaps if overlap.group in config.groups)
+    return Accepted(config=config, records=tuple(overlap_record(config, overlap, node.name) for overlap in known))
+
+
+def overlap_record(config: Config, overlap: Overlap, node: str) -> Record:
+    """Return the event for an overlap on the node of that name."""
+    group, duration = config.groups[overlap.group].name, f"{overlap.duration_ms / 1000:.3f} s"
+    when = f"for up to {duration}" if overlap.at_most else f"until {duration} after {node} noticed"
+    (record,) = event_records(
+        "group.overlap",
+        f"Possible overlap: group {group} may have run on {node} and on another node {when}, because {overlap.cause}."
+        " Check its data. FencingRequired=1 with a fence device prevents this.",
+        kind="group",
+        subject=group,
+        because=overlap.cause,
+        severity=Severity.ERROR,
+        node=node,
+    )
+    return record
 
 
 def report_start_time(config: Config, update: ReportStartTime) -> Result:

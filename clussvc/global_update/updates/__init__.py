@@ -111,7 +111,13 @@ from clussvc.global_update.updates.resources import (
     SetResourceProperties,
 )
 from clussvc.global_update.updates.states import ReportStates, ResourceFailure, ResourceStatus
-from clussvc.global_update.updates.suspension import EndedSuspension, ReportStartTime, ReportSuspensions
+from clussvc.global_update.updates.suspension import (
+    EndedSuspension,
+    Overlap,
+    ReportOverlaps,
+    ReportStartTime,
+    ReportSuspensions,
+)
 from clussvc.global_update.updates.timing import ReportLeaseNeed, ReportStall
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.records import NOBODY, Author
@@ -158,6 +164,7 @@ __all__ = [
     "OnlineGroup",
     "OnlineResource",
     "OpenWitness",
+    "Overlap",
     "PauseNode",
     "Proposal",
     "RecordAudit",
@@ -174,6 +181,7 @@ __all__ = [
     "ReportMissingTypes",
     "ReportNodeFault",
     "ReportNodeOutage",
+    "ReportOverlaps",
     "ReportQuorumAccess",
     "ReportReloadFailure",
     "ReportReplicaStatus",
@@ -322,6 +330,7 @@ Update = (
     | RestartResources
     | ReportStates
     | ReportSuspensions
+    | ReportOverlaps
     | ReportStartTime
     | Batch
 )

@@ -1,4 +1,4 @@
-"""Updates for the history of suspensions, and for the start time on which ``FailoverDelay=auto`` is based."""
+"""Updates for the history of suspensions and overlaps, and for the start time that ``FailoverDelay=auto`` uses."""
 
 from __future__ import annotations
 
@@ -30,6 +30,26 @@ class ReportSuspensions:
 
     node: NodeId
     suspensions: tuple[EndedSuspension, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Overlap:
+    """A time in which a group may have run on the reporting node and on another one."""
+
+    group: GroupId
+    cause: str
+    duration_ms: int
+    at_most: bool = True
+    """False if the start is unknown, so that the duration counts from when the node noticed."""
+
+
+@tagged("ReportOverlaps")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportOverlaps:
+    """A node reports groups that it has released too late. This only adds events."""
+
+    node: NodeId
+    overlaps: tuple[Overlap, ...]
 
 
 @tagged("ReportStartTime")

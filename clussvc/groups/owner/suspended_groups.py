@@ -80,6 +80,10 @@ class SuspendedGroups:
         """Return the names of the monitors that hold anything."""
         return {held.monitor for each in self._groups.values() for held in each.held.values()}
 
+    def resuming(self) -> list[Suspension]:
+        """Return the suspensions of which a part may be running again."""
+        return [each for each in self._groups.values() if any(held.resuming for held in each.held.values())]
+
     def blocked(self, config: Config) -> set[GroupId]:
         """Return the groups that must not be started or released yet.
 

@@ -1,37 +1,39 @@
-"""Queue of ended suspensions, which wait here until they are in the event history."""
+"""Queue of ended suspensions or of overlaps, which wait here until they are in the event history."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Generic, TypeVar
 
-from clussvc.global_update.updates import EndedSuspension
 from clussvc.model.ids import RequestId
 from clussvc.model.settings import GROUPS_MAX
 
 QUEUED_MAX = 2 * GROUPS_MAX
-"""Further suspensions are dropped."""
+"""Further items are dropped."""
 
 PER_ENTRY_MAX = 200
 
+_T = TypeVar("_T")
 
-class SuspensionQueue:
+
+class SuspensionQueue(Generic[_T]):
     """A batch keeps its request id until the log answers, so that a repeated proposal adds its events once."""
 
     def __init__(self) -> None:
-        self._waiting: list[EndedSuspension] = []
-        self._batch: tuple[EndedSuspension, ...] = ()
+        self._waiting: list[_T] = []
+        self._batch: tuple[_T, ...] = ()
         self.request: RequestId | None = None
 
     def __bool__(self) -> bool:
         return bool(self._batch or self._waiting)
 
-    def extend(self, ended: Iterable[EndedSuspension]) -> None:
-        """Queue these suspensions."""
+    def extend(self, ended: Iterable[_T]) -> None:
+        """Queue these items."""
         self._waiting += ended
         del self._waiting[QUEUED_MAX:]
 
-    def batch(self) -> tuple[EndedSuspension, ...]:
-        """Return the suspensions to propose."""
+    def batch(self) -> tuple[_T, ...]:
+        """Return the items to propose."""
         if not self._batch:
             self._batch, self._waiting = tuple(self._waiting[:PER_ENTRY_MAX]), self._waiting[PER_ENTRY_MAX:]
         return self._batch

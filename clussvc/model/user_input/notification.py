@@ -16,7 +16,8 @@ EVENT_NAMES: Final = {
     " witness-closed witness-open",
     "copies": "forced in-step",
     "fence": "begins changed created deleted done failed on properties renamed self used",
-    "group": "changed created deleted failed failover_denied failover_wanted failures_cleared hold instance_added"
+    "group": "changed created deleted failed overlap"
+    " failover_denied failover_wanted failures_cleared hold instance_added"
     " instance_removed moved moving offline online owners partially_online placed properties released renamed resumed"
     " terminated wanted_offline wanted_online",
     "interface": "failed unreachable up",

@@ -33,6 +33,7 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.states import ResourceState
+from clussvc.resources.monitor_session import ResourcesReleased
 from tests.simulation.components.scheduler import MachineClock, Scheduler
 from tests.simulation.components.shared_data import SharedData
 
@@ -234,6 +235,10 @@ class SimMonitor:
         self.busy.clear()
         if not leaving:
             self.running.clear()
+        if not self.running:
+            # The service reports this just after the death.
+            released = ResourcesReleased(at_ms=self._environment.clock.now_ms)
+            self._environment.scheduler.later(0.5, partial(self._report, released))
 
     def end_with_service(self) -> None:
         """Terminate everything because the connection to the service has closed, as on lease expiry."""
@@ -250,7 +255,7 @@ class SimMonitor:
         low, high = range_ms
         self._environment.scheduler.later(low + (high - low) * self._environment.rng.random(), action)
 
-    def _report(self, report: MonitorReport) -> None:
+    def _report(self, report: MonitorReport | ResourcesReleased) -> None:
         environment = self._environment
 
         def arrive() -> None:
@@ -278,9 +283,12 @@ class SimMonitor:
 
         self._deadman_unacknowledged = True
         self._set_release_deadline(until_ms)
-        self._begin_termination(
-            lambda left: self._report(DeadmanFired(lease_ended_ms=until_ms, left=left)), keep=self.opened
-        )
+        self._begin_termination(partial(self._report_fired, until_ms), keep=self.opened)
+
+    def _report_fired(self, until_ms: int, left: tuple[ResourceId, ...]) -> None:
+        self._report(DeadmanFired(lease_ended_ms=until_ms, left=left))
+        if not left:
+            self._report(ResourcesReleased(at_ms=self._environment.clock.now_ms))
 
     def _set_release_deadline(self, lease_ended_ms: int) -> None:
         """Set the last-resort deadline to one release budget after the end of the lease."""

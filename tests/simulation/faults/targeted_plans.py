@@ -294,6 +294,17 @@ def _missed_faster_profile(injector: FaultInjector, step: Step) -> None:
     fault.at(3_500 + step.for_ms, lambda: fault.heal_streams(*links))
 
 
+def _isolated_with_dying_monitors(injector: FaultInjector, step: Step) -> None:
+    """Isolate a node, and kill each of its monitors before it can clean up."""
+    fault = FaultScript(injector, step)
+    machine = injector.machine(step.picks[1])
+    links = fault.all_links(machine)
+    fault.cut(*links)
+    for after_ms in range(0, step.for_ms, 5):
+        fault.world.scheduler.later(after_ms, lambda: fault.world.kill_monitor(machine.name))
+    injector.later(step, lambda: fault.heal(*links))
+
+
 def _frozen_after_faster_profile(injector: FaultInjector, step: Step) -> None:
     """Switch to a faster profile, then freeze a service while its monitors still have a lease of the old profile."""
     fault = FaultScript(injector, step)
@@ -354,6 +365,7 @@ KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "consecutive silences": _consecutive_silences,
     "isolated with unkillable resources": _isolated_with_unkillable_resources,
     "killed with unkillable resources": _killed_with_unkillable_resources,
+    "isolated with dying monitors": _isolated_with_dying_monitors,
     "missed faster profile": _missed_faster_profile,
     "frozen after faster profile": _frozen_after_faster_profile,
     "late proposals": _late_proposals,

@@ -13,16 +13,24 @@ from clussvc.global_update.apply import ownership
 from clussvc.groups.owner import suspension
 from clussvc.groups.owner.suspension import resume_obstacle
 from clussvc.groups.owner.suspension_queue import SuspensionQueue
+from clussvc.resources.monitor_session import MonitorSession
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
 
 _kill, _discard = SimMonitor.kill, SimMonitor._discard
+_handle_died = MonitorSession.handle_died
 
 
 def _tenure_ignored(config, held, node):
     group = config.groups.get(held.group.id)
     return resume_obstacle(config, replace(held, group=group or held.group), node)
+
+
+def _released_by_dying(session, name, *details):
+    crash = _handle_died(session, name, *details)
+    session.handle_released(name)
+    return crash
 
 
 def _flushed_when_terminated(monitor, resource):
@@ -75,6 +83,13 @@ SUSPENSION_MUTATIONS = (
         *((module, "SUSPENSION_LEVEL", 0) for module in (suspension, resources)),
         (SuspensionQueue, "extend", lambda queue, ended: None),
         level_0=True,
+    ),
+    _mutation(
+        "dead monitor counts as harmless",
+        "A dead monitor needs no self-fencing, although the service could not release its resources.",
+        (MonitorSession, "handle_died", _released_by_dying),
+        caught_as=("R2", "R4", "one owner"),
+        kinds={"isolated with dying monitors": 1.0},
     ),
     _mutation(
         "suspended disk writes",

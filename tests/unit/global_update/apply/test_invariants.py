@@ -56,6 +56,7 @@ from clussvc.global_update.updates import (
     OnlineGroup,
     OnlineResource,
     OpenWitness,
+    Overlap,
     PauseNode,
     Proposal,
     RecordAudit,
@@ -72,6 +73,7 @@ from clussvc.global_update.updates import (
     ReportMissingTypes,
     ReportNodeFault,
     ReportNodeOutage,
+    ReportOverlaps,
     ReportQuorumAccess,
     ReportReloadFailure,
     ReportReplicaStatus,
@@ -360,6 +362,9 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         whole_cluster=st.booleans(),
     ),
     st.builds(AllowStart, group=GROUPS, epoch=SMALL),
+    st.builds(
+        ReportOverlaps, node=NODES, overlaps=st.tuples(st.builds(Overlap, group=GROUPS, cause=TEXTS, duration_ms=SMALL))
+    ),
     st.builds(ReportStartTime, group=GROUPS, start_ms=SMALL),
     st.builds(
         ReportSuspensions,
