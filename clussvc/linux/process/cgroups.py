@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.process.tree import started_at
+from clussvc.linux.process.tree import is_kernel_thread, started_at
 from clussvc.linux.storage.mounts import mounts
 from clussvc.model.errors import ClusterError
 
@@ -67,18 +67,15 @@ class ControlGroup:
 
     def wait_empty(self, limit_ms: int) -> None:
         """Wait until the cgroup is empty or the timeout expires."""
-        self._wait_while(b"populated 1", limit_ms)
-
-    def _wait_while(self, state: bytes, limit_ms: int) -> None:
         deadline_s = time.monotonic() + limit_ms / 1000
         with contextlib.suppress(OSError), open(self.path / "cgroup.events", "rb", buffering=0) as events:
             # The kernel signals changes as an exceptional condition, but at most once in 10 ms.
             poller = select.poll()
             poller.register(events, select.POLLPRI)
-            while state in os.pread(events.fileno(), 256, 0):
+            while b"populated 1" in os.pread(events.fileno(), 256, 0):
                 if (left_s := deadline_s - time.monotonic()) <= 0:
                     return
-                poller.poll(min(left_s * 1000, FREEZE_POLL_MS) if state.startswith(b"frozen") else left_s * 1000)
+                poller.poll(left_s * 1000)
 
     def can_freeze(self) -> bool:
         """Return whether the cgroup exists and the kernel has the freezer (Linux 5.2)."""
@@ -89,8 +86,10 @@ class ControlGroup:
 
         The request stays in effect after a timeout. No signal makes a frozen process run, but a fatal one kills it.
         """
-        if self._set("cgroup.freeze", b"1") and limit_ms > 0:
-            self._wait_while(b"frozen 0", limit_ms)
+        deadline_s = time.monotonic() + limit_ms / 1000
+        if self._set("cgroup.freeze", b"1"):
+            while time.monotonic() < deadline_s and self.path.exists() and not self.frozen():
+                time.sleep(FREEZE_POLL_MS / 1000)
         return self.frozen()
 
     def thaw(self) -> bool:
@@ -98,19 +97,37 @@ class ControlGroup:
         return self._set("cgroup.freeze", b"0")
 
     def frozen(self) -> bool:
-        """Return whether every process in the cgroup and its descendants is frozen."""
+        """Return whether every user thread in the cgroup and its descendants is frozen."""
         try:
-            return b"frozen 1" in (self.path / "cgroup.events").read_bytes()
+            return b"frozen 1" in (self.path / "cgroup.events").read_bytes() or self._only_kernel_threads_run()
         except OSError:
             return False
 
+    def _only_kernel_threads_run(self) -> bool:
+        """Return whether only a kernel thread keeps a freeze from being confirmed, as KVM's does before Linux 6.13."""
+        if not (self.path / "cgroup.freeze").read_bytes().startswith(b"1"):
+            return False
+        threads = self._threads()
+        users = {thread for thread in threads if not is_kernel_thread(thread)}
+        return users != threads and all(map(_is_in_freezer, users)) and self._threads() <= threads
+
+    def _threads(self) -> set[int]:
+        return {thread for path in self._all() for thread in ControlGroup(path)._listed("cgroup.threads")}
+
+    def ids(self) -> set[int]:
+        """Return the numbers by which the kernel identifies the cgroup and its descendants."""
+        numbers = set()
+        for path in self._all():
+            with contextlib.suppress(OSError):
+                numbers.add(path.stat().st_ino)
+        return numbers
+
     def uninterruptible(self) -> int | None:
         """Return a process with a thread in uninterruptible sleep, which delays freezing; None if there is none."""
-        for path in self._all():
-            for thread in ControlGroup(path)._listed("cgroup.threads"):
-                with contextlib.suppress(OSError):
-                    if Path(f"/proc/{thread}/stat").read_bytes().rpartition(b") ")[2].startswith(b"D"):
-                        return _process_of(thread)
+        for thread in self._threads():
+            with contextlib.suppress(OSError):
+                if Path(f"/proc/{thread}/stat").read_bytes().rpartition(b") ")[2].startswith(b"D"):
+                    return _process_of(thread)
         return None
 
     def _set(self, name: str, value: bytes) -> bool:
@@ -169,6 +186,11 @@ class ControlGroup:
         """Yield the cgroup and its descendants, parents first."""
         for directory, _, _ in os.walk(self.path):
             yield Path(directory)
+
+
+def _is_in_freezer(thread: int) -> bool:
+    """Return whether a thread sleeps in the freezer, which the compiler may have inlined. Raises OSError."""
+    return Path(f"/proc/{thread}/wchan").read_bytes().partition(b".")[0] in (b"do_freezer_trap", b"get_signal")
 
 
 def _process_of(thread: int) -> int:

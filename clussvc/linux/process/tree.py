@@ -26,7 +26,7 @@ from clussvc.linux.syscalls import monotonic_ms, pidfd_open, pidfd_send_signal
 
 RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
 RUN_MARKER: Final = "CLUSSVC_RUN"
-KILL_ROUND_MS: Final = 50
+KILL_ROUND_MS: Final = 10
 """How long one round of killing waits for the processes to exit before it scans again."""
 _PF_KTHREAD: Final = 0x0020_0000
 _WNOTHREAD: Final = 0x2000_0000
@@ -101,6 +101,12 @@ def started_at(pid: int) -> int | None:
     """Return the start time of a process in clock ticks since boot, or None if it is missing or dead."""
     process = _read_stat(pid)
     return None if process is None or process.dead else process.started
+
+
+def is_kernel_thread(thread: int) -> bool:
+    """Return whether a thread exists and belongs to the kernel."""
+    process = _read_stat(thread)
+    return process is not None and not process.dead and not process.environment_at
 
 
 def command_name(pid: int) -> str:
@@ -212,16 +218,17 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOr
 
 
 def everything_of(
-    run_dir: str, members: Callable[[], set[int]] = set, helpers: Callable[[], set[int]] = set
+    run_dir: str, members: Callable[[], set[int]] = set, helpers: Callable[[], set[int]] = set, *, own: bool = True
 ) -> ProcessSelector:
     """Return a selector for all descendants of this process and all processes of any monitor with this run directory.
 
     ``members`` returns the processes in these monitors' cgroups. ``helpers`` and their descendants are excluded.
+    Without ``own``, the caller is not a monitor, and being its descendant does not count.
     """
     wanted = [os.fsencode(f"{RUN_MARKER}={run_dir}")]
 
     def select_pids(processes: Mapping[int, ProcessInfo]) -> set[int]:
-        below = descendants(processes, {os.getpid(), *members()})
+        below = descendants(processes, {os.getpid(), *members()} if own else members())
         others = (process for pid, process in processes.items() if process.environment_at and pid not in below)
         marked = {process.pid for process in others if has_markers(process.environment_at, wanted)}
         spared = {os.getpid(), *descendants(processes, helpers())}
@@ -259,12 +266,23 @@ def send_signal(process: ProcessInfo, number: int) -> int | None:
     return pidfd
 
 
+def signal_all(processes: Iterable[ProcessInfo], number: int) -> None:
+    """Signal exactly the processes that were seen."""
+    for process in processes:
+        if (pidfd := send_signal(process, number)) is not None:
+            os.close(pidfd)
+
+
 def kill_all(
-    select_pids: ProcessSelector, limit_ms: int, at_once: Callable[[], None] = lambda: None
+    select_pids: ProcessSelector,
+    limit_ms: int,
+    at_once: Callable[[], None] = lambda: None,
+    is_harmless: Callable[[ProcessInfo], bool] = lambda process: False,
 ) -> tuple[int, ...]:
     """Kill the selected processes until none is found. Returns the pids left after ``limit_ms``, normally none.
 
-    ``at_once`` is called before each scan to kill most of them in one step.
+    ``at_once`` is called before each scan to kill most of them in one step. Processes for which ``is_harmless`` is
+    true count as gone (:mod:`.exiting`).
     """
     deadline_ms = monotonic_ms() + limit_ms
     found: tuple[ProcessInfo, ...] = ()
@@ -274,15 +292,18 @@ def kill_all(
         dying = (each.pid for each in found if each.pid in processes and processes[each.pid].started == each.started)
         return select_pids(processes).union(dying)
 
+    def remaining() -> tuple[ProcessInfo, ...]:
+        return tuple(process for process in living(with_dying) if not is_harmless(process))
+
     while True:
         at_once()
-        found = living(with_dying)
+        found = remaining()
         if not found:
             return ()
         pidfds = [pidfd for process in found if (pidfd := send_signal(process, signal.SIGKILL)) is not None]
         _wait_for_all(pidfds, KILL_ROUND_MS)
         if monotonic_ms() >= deadline_ms:
-            return tuple(process.pid for process in living(with_dying))
+            return tuple(process.pid for process in remaining())
 
 
 def _wait_for_all(pidfds: list[int], limit_ms: int) -> None:

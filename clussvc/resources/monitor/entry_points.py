@@ -99,6 +99,7 @@ class EntryPoints:
         afterwards.
         """
         slot.entry_lock, slot.is_primary, slot.upstream, slot.score_due_ms = threading.Lock(), False, None, 0
+        slot.handle.wait_for_exits()
         self._checkpoints.restore(slot)
         instance = self.open(slot) if instance is None else instance
         instance.check_again()

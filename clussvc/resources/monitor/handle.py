@@ -301,10 +301,22 @@ class ResourceHandle:
 
     def kill_processes(self, limit_ms: int) -> tuple[int, ...]:
         """Kill the whole process tree and reap it. Returns the pids that could not be killed, normally none."""
-        left = kill_all(self._tree(), limit_ms, self._origin.kill)
+        # A large process takes long to exit. Wait for that, unless the release budget is running.
+        wait_until_ms = 0 if self.reason is StateChangeReason.RUNDOWN else monotonic_ms() + limit_ms
+        exiting = self._origin.exiting
+        left = kill_all(
+            self._tree(),
+            limit_ms,
+            self._origin.kill,
+            lambda process: exiting.is_harmless(process) and monotonic_ms() >= wait_until_ms,
+        )
         self.reap_exited()
         self._origin.forget()
         return left
+
+    def wait_for_exits(self) -> None:
+        """Wait until the processes that were killed earlier have closed their ports and files."""
+        self._origin.wait_for_exits()
 
     def reap_exited(self) -> None:
         """Reap exited processes. Do not call this while the resource still needs to notice their exit."""

@@ -1,7 +1,8 @@
 """Terminate-all: stops everything that a monitor runs, when the lease expires, the service dies or a monitor starts.
 
-First all processes are killed together. Then all resources are terminated in parallel. Finally the changes left by
-crashed monitors are undone. Nothing can start meanwhile, and terminate-all runs do not overlap.
+First all processes are killed together, and what they have yet to send is discarded. Then all resources are terminated
+in parallel; addresses do not wait for processes that are slow to exit. Finally the changes left by crashed monitors are
+undone. Nothing can start meanwhile, and terminate-all runs do not overlap.
 
 Groups that can be suspended (:mod:`clussvc.resources.monitor.suspension.suspender`) are left out if the caller wants
 that. The others are terminated meanwhile in a second thread, so that they keep the whole release budget. A group whose
@@ -18,6 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.send_queues import stop_sending
 from clussvc.linux.process.tree import RESOURCE_MARKER, ProcessInfo, ProcessSelector, everything_of, kill_all, marker_of
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
@@ -38,7 +40,7 @@ from clussvc.resources.monitor.failsafe.undo_log import UndoLog
 from clussvc.resources.monitor.process.cgroups import MonitorCgroups
 from clussvc.resources.monitor.protocol import HUNG_STATUS
 from clussvc.resources.monitor.resource_slot import ResourceSlot
-from clussvc.resources.monitor.suspension.suspender import Suspender, Unit
+from clussvc.resources.monitor.suspension.suspender import Suspender, Unit, goes_first
 
 ABORTABLE: Final = frozenset({CallKind.OPEN, CallKind.ONLINE, CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
 INCREMENTAL_WAIT_MS: Final = 100
@@ -122,6 +124,8 @@ class Terminator:
                 left |= undoing
             for pid in self._kill(kept, KILL_TIMEOUT_MS):
                 left.add(ResourceId(marker_of(pid, RESOURCE_MARKER) or f"process {pid}"))
+            if piecemeal:
+                self._cgroups.exiting.wait()  # The cgroups of a predecessor can be removed only then.
             for slot in slots:
                 if slot.spec.resource not in kept:
                     slot.handle.reap_exited()
@@ -162,7 +166,11 @@ class Terminator:
         return everything_of(str(self._run_dir), self._cgroups.members, self._crash_cleanup.helpers)
 
     def _kill(self, spared: Collection[ResourceId], limit_ms: int) -> tuple[int, ...]:
-        """Kill all processes but those of the ``spared`` resources, and return the ones that survive."""
+        """Kill all processes but those of the ``spared`` resources, and return the ones that may still act."""
+        cgroups = self._cgroups
+        return kill_all(self._all_except(spared), limit_ms, lambda: cgroups.kill(spared), cgroups.exiting.is_harmless)
+
+    def _all_except(self, spared: Collection[ResourceId]) -> ProcessSelector:
         everything = self._everything()
 
         def all_others(processes: Mapping[int, ProcessInfo]) -> set[int]:
@@ -170,7 +178,7 @@ class Terminator:
             owners = self._cgroups.owners(processes, pids, self._cgroups.members_of(spared))
             return {pid for pid in pids if owners.get(pid) not in spared}
 
-        return kill_all(all_others if spared else everything, limit_ms, lambda: self._cgroups.kill(spared))
+        return all_others if spared else everything
 
     def _terminate(self, slots: list[ResourceSlot], spared: Collection[ResourceId], left: set[ResourceId]) -> None:
         """Kill the processes and terminate these resources. Adds those that may still be running to ``left``."""
@@ -182,7 +190,16 @@ class Terminator:
             return  # The final scan for processes is enough.
         # A dead monitor may have left a frozen file system, which only the crash cleanup thaws.
         frozen = any(slot.suspension for slot in slots) or any(record.made.get("suspended") for record in records)
+        stop_sending(self._all_except(spared), self._cgroups.ids(spared))
+        first = [slot for slot in slots if goes_first(slot)]
+        # Most processes exit within one round, and their clients then see the connections close.
+        if first and self._kill(spared, 0):
+            self._call_terminate(first, left)
+            slots = [slot for slot in slots if not goes_first(slot)]
         self._kill(spared, SUSPENDED_KILL_MS if frozen else KILL_TIMEOUT_MS)
+        self._call_terminate(slots, left)
+
+    def _call_terminate(self, slots: list[ResourceSlot], left: set[ResourceId]) -> None:
         recorded = {record.resource for record in self._undo_log.all()}
         active = [slot for slot in slots if _is_busy(slot) or slot.spec.resource in recorded]
         deadline_ms = monotonic_ms() + TERMINATE_TIMEOUT_MS

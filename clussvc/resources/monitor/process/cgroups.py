@@ -35,11 +35,14 @@ from urllib.parse import quote
 
 from clussvc.linux.files import replace_file
 from clussvc.linux.process.cgroups import NO_FREEZER, ControlGroup, own_group
+from clussvc.linux.process.exiting import ExitingProcesses
+from clussvc.linux.process.send_queues import list_queues, queues_of
 from clussvc.linux.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, ProcessInfo, marker_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.process.escaped_pids import EscapedPids
 from clussvc.resources.monitor.process.tags import ProcessTags
+from clussvc.resources.monitor.suspension.held_sockets import HeldSockets
 
 SORT_AFTER_S: Final = 0.05
 """Delay before sorting. Most commands have exited by then and need not be moved."""
@@ -73,7 +76,19 @@ class ResourceOrigin:
         """Kill the members atomically, if the kernel supports that."""
         group = self._cgroups.of(self._resource)
         if group is not None:
+            self._cgroups.held.destroy(self._resource)
             _kill(group)
+
+    @property
+    def exiting(self) -> ExitingProcesses:
+        """The killed processes of all resources whose memory is still being freed."""
+        return self._cgroups.exiting
+
+    def wait_for_exits(self) -> None:
+        """Wait for those processes, and remove the frozen cgroup that they may have occupied."""
+        self.exiting.wait()
+        if self._cgroups.is_frozen(self._resource):
+            self.forget()
 
     def forget(self) -> None:
         """Remove the cgroup if it is empty."""
@@ -94,6 +109,8 @@ class MonitorCgroups:
         self._escaped = EscapedPids(run_dir)
         self._wanted = threading.Event()
         self._frozen: set[ResourceId] = set()
+        self.exiting = ExitingProcesses()
+        self.held = HeldSockets()
         self.freezer_problem = "control groups cannot be used"
         """Why resources cannot be frozen; empty if they can."""
 
@@ -139,8 +156,23 @@ class MonitorCgroups:
         """Return the processes of this monitor's resources and those left by crashed monitors."""
         return self._escaped.left().union(*(group.members() for group in self._all()))
 
+    def ids(self, spared: Collection[ResourceId] = ()) -> set[int]:
+        """Return the ids of the cgroups that ``kill`` empties."""
+        kept = (group.ids() for resource in spared if (group := self.of(resource)) is not None)
+        return {number for group in self._all() for number in group.ids()}.difference(*kept)
+
+    def hold_sockets(self, resources: Collection[ResourceId]) -> None:
+        """Keep the kernel from sending what these frozen resources have written to their connections."""
+        if self._base is None or not resources or not (queues := list_queues()):
+            return
+        for resource in resources:
+            if (group := self.of(resource)) is not None:
+                self.held.hold(resource, queues_of(queues, group.members(), group.ids()), self._base.path)
+
     def kill(self, spared: Collection[ResourceId] = ()) -> None:
         """Kill all members atomically, if the kernel supports that, except those of the ``spared`` resources."""
+        for resource in self._frozen.difference(spared):
+            self.held.destroy(resource)
         if not spared or self._base is None:
             for group in self._all():
                 _kill(group)
@@ -157,6 +189,7 @@ class MonitorCgroups:
         """Send SIGKILL to the processes in the cgroups of these resources, if the kernel supports that."""
         for resource in resources:
             if (group := self.of(resource)) is not None:
+                self.held.destroy(resource)
                 group.kill()
 
     def members_of(self, resources: Iterable[ResourceId]) -> dict[int, ResourceId]:
@@ -190,11 +223,16 @@ class MonitorCgroups:
                 waiting[resource] = group
         return waiting
 
+    def is_frozen(self, resource: ResourceId) -> bool:
+        """Return whether the resource's cgroup was frozen, and has been neither thawed nor removed."""
+        return resource in self._frozen
+
     def thaw(self, resource: ResourceId) -> None:
         """Let the processes of a resource continue. Raises ClusterError(``not-thawed``)."""
         group = self.of(resource)
         if group is not None and not group.thaw() and group.path.exists():
             raise ClusterError("not-thawed", f"the control group {group.path} cannot be thawed")
+        self.held.release(resource)
         self._frozen.discard(resource)
 
     def remove(self, resource: ResourceId) -> None:
@@ -214,7 +252,7 @@ class MonitorCgroups:
 
     def remove_stale(self) -> None:
         """Remove the cgroups of crashed monitors after their processes were killed."""
-        if self._former:
+        if self._former and not self.exiting.remain():
             self._former = [group for group in self._former if not group.remove(REMOVE_TIMEOUT_MS)]
             self._write([*self._former, *([self._base] if self._base is not None else [])])
 

@@ -17,12 +17,12 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.exiting import FLAGS_AND_MOUNT, is_buffered_writer
 from clussvc.linux.process.tree import command_name
 from clussvc.linux.storage.file_locks import duplicate_descriptor
 from clussvc.linux.storage.mounts import SHARED_FILE_SYSTEMS, mounts
 from clussvc.model.errors import ClusterError
 
-_FLAGS_AND_MOUNT: Final = re.compile(r"^flags:\s+([0-7]+)\nmnt_id:\s+(\d+)$", re.MULTILINE)
 _WRITE_LOCK: Final = re.compile(r"^lock:.* WRITE ", re.MULTILINE)
 _SHARED_MAPPING: Final = re.compile(r"^\S+ .w.s \S+ ([0-9a-f]+):([0-9a-f]+) \d+ +(.*)$", re.MULTILINE)
 
@@ -50,13 +50,13 @@ def _flush_process(pid: int, shared: Mapping[int, str]) -> None:
     flushed = set()
     for name in os.listdir(f"/proc/{pid}/fdinfo"):
         details = _read(f"/proc/{pid}/fdinfo/{name}")
-        found = _FLAGS_AND_MOUNT.search(details)
+        found = FLAGS_AND_MOUNT.search(details)
         if found is None or int(found[2]) not in shared:
             continue
         flags, path = int(found[1], 8), os.readlink(f"/proc/{pid}/fd/{name}")
         if _WRITE_LOCK.search(details):
             raise _obstacle(pid, "locked", path)
-        if flags & os.O_ACCMODE != os.O_RDONLY and not flags & os.O_DIRECT:
+        if is_buffered_writer(flags):
             with duplicate_descriptor(pid, int(name)) as own:
                 os.fsync(own)
             flushed.add(path)

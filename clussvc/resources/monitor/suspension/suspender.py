@@ -86,6 +86,7 @@ class Suspender:
                     self._returned.get_nowait()
         # A unit that failed may not have reached the step that moves its processes into their control groups.
         frozen = [slots for slots in new if failed.isdisjoint(slot.spec.resource for slot in slots)]
+        self._cgroups.hold_sockets([slot.spec.resource for slots in frozen for slot in slots])
         failed |= self._find_escaped({slot.spec.resource: slot for slots in frozen for slot in slots}, everything)
         return [
             unit for unit in units if failed.isdisjoint(slot.spec.resource for slot in unit) and self._is_possible(unit)
@@ -112,7 +113,7 @@ class Suspender:
             if (call := slot.call) is not None:
                 call.abort()
                 slot.handle.kill_command_of(call)
-        first = {id(slot) for slot in slots if isinstance(slot.instance, ResourceType) and slot.instance.suspends_first}
+        first = {id(slot) for slot in slots if goes_first(slot)}
         others = [slot for slot in slots if id(slot) not in first]
         if not any(has_entry_point(slot, "suspend") for slot in others):
             # Nothing needs these processes any more, and on a busy machine they take a while to freeze.
@@ -192,6 +193,11 @@ class Suspender:
                 slot.not_suspended = f"its process {pid} ({command_name(pid)}) is outside its control group"
                 escaped.add(resource)
         return escaped
+
+
+def goes_first(slot: ResourceSlot) -> bool:
+    """Return whether the resource attracts clients, as an address does, and so must not wait for others."""
+    return isinstance(slot.instance, ResourceType) and slot.instance.suspends_first
 
 
 def has_entry_point(slot: ResourceSlot, name: str) -> bool:
