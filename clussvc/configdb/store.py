@@ -78,6 +78,8 @@ BUSY_MS: Final = 5_000
 _CURSOR_MAX: Final = 2**63 - 1
 
 _MAGIC: Final = b"SQLite format 3\x00"
+_NO_SPACE = sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_SHMSIZE, sqlite3.SQLITE_IOERR_WRITE
+"""The errors of a write on a full disk; the last one stands for an exhausted quota. None comes from a sync."""
 _DAMAGED: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 
 
@@ -105,6 +107,10 @@ class _Changes:
     """Changed objects whose lists have changed."""
     later: list[Any]
     """New and changed objects whose later fields (those added since release 0.1.0) have changed."""
+
+
+class DatabaseFull(ClusterError):
+    """A transaction that was rolled back for lack of space, and can be repeated for as long as that lasts."""
 
 
 class SqliteConfigStore:
@@ -332,7 +338,10 @@ class SqliteConfigStore:
             # Missing tables and unexpected content also count as damage.
             if code is None or code & 0xFF in _DAMAGED or code == sqlite3.SQLITE_ERROR:
                 raise self._damaged(str(origin)) from error
-            raise self._unusable(what, str(origin), retryable=True) from error
+            unusable = self._unusable(what, str(origin), retryable=True)
+            if code in _NO_SPACE:
+                unusable = DatabaseFull(unusable.code, unusable.message, retryable=True)
+            raise unusable from error
         except OSError as error:
             raise self._unusable(what, error.strerror or str(error)) from error
         except (ValueError, TypeError, AttributeError, LookupError, RecursionError) as error:

@@ -89,6 +89,13 @@ class LeadershipChanged:
     """The members of the replicated log, which vote in it."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SlowDisksChanged:
+    """The nodes of the Raft log whose disks are slow, with their sync times."""
+
+    sync_ms: Mapping[NodeId, int]
+
+
 @unique
 class ProposalFailure(Enum):
     """Result of a proposal that did not come back as a committed entry."""
@@ -113,7 +120,7 @@ class FromLog:
     """An event from the replicated log of one ``Quorum.generation``. Late events from an old log are ignored."""
 
     generation: int
-    event: LeadershipChanged | ProposalFailed | DiskEvent
+    event: LeadershipChanged | SlowDisksChanged | ProposalFailed | DiskEvent
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -182,6 +189,8 @@ class WitnessChecked:
     """Result of checking the witness from this node. ``problem`` is empty if the witness is reachable."""
 
     problem: str
+    response_ms: int = 0
+    """How long a successful check took."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -195,6 +204,7 @@ Event = (
     | Committed
     | ConfigInstalled
     | LeadershipChanged
+    | SlowDisksChanged
     | ProposalFailed
     | QuorumChangeReceived
     | PeerOnOldLog

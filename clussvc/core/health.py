@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from clussvc.core.context import NodeContext
+from clussvc.core.disks import space_shortage
 from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
 from clussvc.global_update.format_versions import allowed_at_level
@@ -49,6 +50,8 @@ class HealthSupervisor:
     @property
     def may_request_admission(self) -> bool:
         """Whether this node is healthy and up to date enough to request admission."""
+        if self._context.node in space_shortage(self._context, self.fault):
+            return self._contact.leader is not None
         return self.own.may_request_admission(self._contact, self._context.timing, self._context.now_ms)
 
     @property
@@ -113,9 +116,11 @@ class HealthSupervisor:
     def unhealthy_nodes(self, config: Config) -> Mapping[NodeId, str]:
         """Return the nodes that must not be given groups, each with the reason."""
         context = self._context
-        return unhealthy_nodes(
+        unhealthy = unhealthy_nodes(
             config, context.node, context.table, self.own.probe, self.lag, self.fault, context.now_ms
         )
+        needed = space_shortage(context, self.fault) if unhealthy else ()
+        return {node: reason for node, reason in unhealthy.items() if node not in needed}
 
     def diagnose(self) -> None:
         """Re-evaluate all links, and report each lasting problem once.

@@ -12,6 +12,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ``peers``         peer addresses, networks and interface reports
 ``resources``     resource monitors, their reports and the owned groups
 ``health``        node health and link diagnosis
+``disks``         full data directories
 ``heartbeats``    the heartbeat payload and changes of the timing profile
 ``timing``        measured delays, stall reports and the profile ``auto``
 ``coordination``  the log leader's regroup, placement and fencing
@@ -39,6 +40,7 @@ from clussvc.core.actions import Action, FenceSelf, PeerAddress, PrepareLastWill
 from clussvc.core.commands import CommandChecks
 from clussvc.core.context import NodeContext
 from clussvc.core.coordination import CoordinatorRole
+from clussvc.core.disks import disks_view, refusal_for_space
 from clussvc.core.events import (
     CommandArrived,
     Committed,
@@ -57,6 +59,7 @@ from clussvc.core.events import (
     ProposalFailure,
     QuorumChangeReceived,
     ResourcesReported,
+    SlowDisksChanged,
     StopRequested,
     Tick,
     WitnessChecked,
@@ -291,6 +294,7 @@ class NodeCore:
             witness_problem=quorum.witness_problem,
             disk_problem=quorum.access.disk_problem,
             trials=self._coordinator.uptime.uptimes(config, now_ms, context.table) if config is not None else {},
+            disks=disks_view(context, self._health.fault, self._health.own.probe.unwritable),
             worst_stall_ms=self._timing.stalls.worst_ms,
             stalls=self._timing.stalls.count,
             outage_ms=now_ms - outage.began_ms if outage else None,
@@ -388,6 +392,8 @@ class NodeCore:
                 leader = self._context.leader
                 leader.node, leader.here, leader.members = event.leader, event.is_leader, event.members
                 self._coordinator.replan()
+            case SlowDisksChanged():
+                self._context.leader.slow_disks = event.sync_ms
             case ProposalFailed():
                 self._proposal_failed(event)
             case MonitorReported():
@@ -409,6 +415,7 @@ class NodeCore:
             case WitnessAnswered():
                 self._quorum.witness_answered(event)
             case WitnessChecked():
+                self._timing.measure_witness(event.response_ms)
                 self._quorum.witness_checked(event.problem)
             case StopRequested():
                 if reason := self._stop.request():
@@ -443,6 +450,8 @@ class NodeCore:
     def _disk_ownership_changed(self, event: DiskLeaseRenewed | DiskLost | YieldDisk) -> None:
         if self._quorum.disk is None:
             return
+        if isinstance(event, DiskLeaseRenewed):
+            self._timing.measure_quorum_disk(event.renewal_ms)
         if self._quorum.ownership_changed(event):
             self._coordinator.replan()
         # An owner that yields or has lost the disk has no quorum from this moment on.
@@ -545,6 +554,7 @@ class NodeCore:
         refusal = self._checks.refusal(event.update)
         if refusal is None and self._tie.holds_confirmation(event):
             return
+        refusal = refusal or refusal_for_space(context, self._health.fault, event)
         if refusal is None and self._tie.breaker.in_tie:
             refusal = reports.tie_not_broken(context.name, self._tie.breaker.describe(context.now_ms))
         if refusal is None and not context.admission.active:

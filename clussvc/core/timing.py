@@ -13,7 +13,15 @@ from clussvc.core.context import NodeContext
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportLeaseNeed, ReportStall
 from clussvc.membership.adaptive.meter import DelayMeter
-from clussvc.membership.adaptive.policy import HARMLESS_MS, LeaseNeed, wanted_lease
+from clussvc.membership.adaptive.policy import (
+    HARMLESS_MS,
+    LeaseNeed,
+    limited,
+    need_for_quorum_disk,
+    need_for_slow_disk,
+    need_for_witness,
+    wanted_lease,
+)
 from clussvc.membership.adaptive.stalls import StallLog, describe_stall
 from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.membership.round_trips import round_trip_ms
@@ -45,8 +53,8 @@ class TimingMonitor:
         self._review_ms = 0
         self._stable: tuple[object, int] = None, 0
         """The timing and the nodes that are up, and since when they have been the same."""
-        self._led: tuple[int, int] | None = None
-        """The incarnation and the log generation in which this node was last seen to be the Raft leader."""
+        self._witness_ms = 0
+        """The duration of the previous check of the witness."""
         self._short_from_ms: int | None = None
         self._raft_lease_ms = 0
         """The lease whose Raft timeouts this node uses ahead of the log; 0 if it uses the configured ones."""
@@ -110,6 +118,22 @@ class TimingMonitor:
             self._meter.delayed(max(late_ms, trip_ms), because, down_after_ms=limit_ms, now_ms=context.now_ms)
             self._review_ms = 0
 
+    def measure_witness(self, response_ms: int) -> None:
+        """Measure a check of the witness. The faster of two counts, since some checks also connect or write."""
+        typical_ms, self._witness_ms = min(response_ms, self._witness_ms), response_ms
+        self._require(need_for_witness(typical_ms))
+
+    def measure_quorum_disk(self, renewal_ms: int) -> None:
+        """Measure a renewal of the disk lease, unless that lease is fixed and so does not follow the profile."""
+        config = self._context.config
+        if config is not None and not config.quorum.hold_ms:
+            self._require(need_for_quorum_disk(renewal_ms))
+
+    def _require(self, need: LeaseNeed) -> None:
+        # A cluster with a quorum device never uses less than the starting lease anyway.
+        if self._meter is not None and need.lease_ms > AUTO_START_MS:
+            self._meter.require(need, self._context.now_ms)
+
     # --- reporting ----------------------------------------------------------------------------------------------------
 
     def timing_changed(self) -> None:
@@ -130,9 +154,11 @@ class TimingMonitor:
             return
         meter = self._meter_for(config, member)
         current_ms = base_timing(config.timing.profile).lease_ms
-        self._watch_leadership(config, meter, current_ms)
+        if sync_ms := context.leader.slow_disks.get(context.node):
+            meter.require(need_for_slow_disk(sync_ms), context.now_ms)
         need = meter.need(context.now_ms)
-        self._keep_log_working(need.lease_ms if need.lease_ms > current_ms else 0)
+        allowed_ms = limited(config, need).lease_ms
+        self._keep_log_working(allowed_ms if allowed_ms > current_ms else 0)
         self._report_need(config, member, need, current_ms)
 
     def _meter_for(self, config: Config, member: Node) -> DelayMeter:
@@ -159,18 +185,6 @@ class TimingMonitor:
             self.stalls.pending = None
         elif context.phase is NodePhase.MEMBER:
             context.propose("stall", update, request=request)
-
-    def _watch_leadership(self, config: Config, meter: DelayMeter, current_ms: int) -> None:
-        context = self._context
-        term = context.admission.incarnation, config.quorum.generation
-        if context.phase is not NodePhase.MEMBER or config.quorum.on_disk:
-            self._led = None
-        elif context.leader.here:
-            self._led = term
-        elif context.leader.node is not None:
-            if self._led == term:
-                meter.deposed(current_ms, context.now_ms)
-            self._led = None
 
     def _keep_log_working(self, needed_ms: int) -> None:
         """Use the Raft timeouts of a needed lease that the log fails to commit. ``needed_ms`` is 0 if there is none.

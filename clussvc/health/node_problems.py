@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from clussvc.health.disk_problems import waits_for_disks
 from clussvc.health.model import Health, Problem, Situation, command
 from clussvc.health.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.health.two_nodes import lost_peer, survivor_advice, tie_cause
@@ -142,13 +143,14 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
                 summary=f"{name} {'could not be fenced' if node.fence_failure else 'is unreachable'}",
                 cause=node.fence_failure or "it sends no heartbeats, and has not been declared down yet",
                 since_ms=silent_since_ms(view, node.id, situation.now_ms),
-                next_step=f"If it stays so, power it off, then run: {command('node', name, '/confirmdown')}",
+                next_step=("" if node.fence_failure else waits_for_disks(situation))
+                or f"If it stays so, power it off, then run: {command('node', name, '/confirmdown')}",
             )
-        elif peer is not None and peer.problem:
+        elif peer is not None and peer.problem and node.id not in view.disks.faults:
             yield problem(
                 code="node-unhealthy",
                 summary=f"{name} is unhealthy",
-                cause=peer.problem,
+                cause=peer.problem.removeprefix(f"{name} is unhealthy: "),
                 next_step=f"Check its disk, network and firewall: {command('explain', name)}",
             )
         if node.up and node.paused:

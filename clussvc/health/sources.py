@@ -7,6 +7,7 @@ from typing import Final
 from clussvc.health import (
     client_networks,
     constraint_problems,
+    disk_problems,
     group_problems,
     load_balancing,
     node_problems,
@@ -16,6 +17,7 @@ from clussvc.health.model import Problem, Situation, Source
 
 SOURCES: Final[tuple[Source, ...]] = (
     node_problems.quorum_problems,
+    disk_problems.disk_problems,
     node_problems.node_problems,
     group_problems.availability_problems,
     group_problems.suspension_problems,

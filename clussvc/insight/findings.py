@@ -89,7 +89,7 @@ def machine_findings(node: str, facts: Mapping[str, Any], timing: Timing) -> Ite
             WARNING, "storage", f"{node} has only {facts['free_mb']} MB free in its data directory.", "Free disk space."
         )
     slow = facts["sync_ms"] > timing.raft_election_ms / 3
-    remedy = "Put its data directory on a faster disk, or choose a slower timing profile." if slow else ""
+    remedy = "Put its data directory on a faster disk: a failover waits for several syncs." if slow else ""
     yield Finding(WARNING if slow else PASS, "storage", f"{node} syncs a write in {facts['sync_ms']} ms.", remedy)
 
 

@@ -8,16 +8,26 @@ from clussvc.insight.findings import PASS, WARNING, Answers, Finding
 from clussvc.membership.adaptive.policy import STEPS_MS
 from clussvc.membership.adaptive.stalls import lease_for_pause, tolerated_pause_ms
 from clussvc.model.config import Config
+from clussvc.model.settings import base_timing
 
 
 def timing_findings(config: Config, answers: Answers) -> Iterator[Finding]:
     """Report the lease that ``auto`` has selected, and each node whose worst stall the lease would not tolerate."""
     timing = config.timing
+    base_ms = base_timing(timing.profile).lease_ms
+    if 0 < config.maximum_lease_ms < base_ms:
+        reason = config.lease_because if timing.adaptive else "it applies only to the profile auto"
+        text = f"The lease of {base_ms} ms exceeds MaximumLease={config.maximum_lease_ms}, because {reason}."
+        yield Finding(WARNING, "system", text, f"Change that, or run: cluster /prop MaximumLease={base_ms}")
     if timing.adaptive:
         because = f", because {config.lease_because}" if config.lease_because else ""
         yield Finding(PASS, "system", f"The timing profile auto uses a lease of {timing.lease_ms} ms{because}.")
         for node in config.nodes.values():
-            if node.up and node.needed_lease_ms == STEPS_MS[-1] and node.needed_lease_because:
+            if node.up and node.needed_lease_because and 0 < config.maximum_lease_ms <= base_ms < node.needed_lease_ms:
+                text = f"{node.name} {node.needed_lease_because}, and needs a longer lease than MaximumLease allows."
+                remedy = f"Remove the cause, or run: cluster /prop MaximumLease={node.needed_lease_ms}"
+                yield Finding(WARNING, "system", text, remedy)
+            elif node.up and node.needed_lease_ms == STEPS_MS[-1] and node.needed_lease_because:
                 text = f"{node.name} {node.needed_lease_because}, and the profile auto has reached its longest lease."
                 yield Finding(WARNING, "system", text, "Remove the cause, or set TimingProfile=cloud.")
     elif config.minimum_lease_ms > timing.lease_ms:

@@ -13,6 +13,7 @@ import pwd
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from clussvc.linux.space_reserve import with_reserve
 from clussvc.model.errors import ClusterError
 
 CHANGE = ".change"
@@ -46,7 +47,8 @@ def replace_file(
     ``owner`` is set before anything is written, and the modification time before the rename.
     """
     new = temporary or path.with_name(f".{path.name}.new")
-    try:
+
+    def write() -> None:
         new.unlink(missing_ok=True)  # A leftover file might be readable by others.
         with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as stream:
             if owner:
@@ -58,6 +60,10 @@ def replace_file(
             if durable:
                 os.fsync(stream.fileno())
         os.replace(new, path)
+
+    try:
+        # Each attempt writes a new file, so a failed sync is never repeated on the same data.
+        with_reserve(path, write)
     except OSError:
         with contextlib.suppress(OSError):
             new.unlink()

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.regroup import last_will_received
@@ -19,6 +20,8 @@ class LogLeader:
     """Whether this node is the leader, and therefore the coordinator."""
     members: frozenset[NodeId] = frozenset()
     """The members of the replicated log."""
+    slow_disks: Mapping[NodeId, int] = field(default_factory=dict)
+    """The sync time in milliseconds of each node whose disk is slow."""
     _forgotten: tuple[NodeId, int] | None = None
     """The leader that was last reported dead, and its incarnation."""
 

@@ -583,6 +583,7 @@ class Config:
     lease_because: str = ""
     """Why the timing profile ``auto`` selected the current lease."""
     minimum_lease_ms: int = 0
+    maximum_lease_ms: int = 0
     timing_quiet_period_s: int = 300
     settling_version: int = 0
     """A node that has reported this ``voters_version`` or a later one relies on the quorum disk alone."""

@@ -159,6 +159,15 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         doc="Milliseconds below which the timing profile auto never sets the lease; 0: it decides by itself.",
     ),
     PropertyDef(
+        name="MaximumLease",
+        kind="D",
+        attribute="maximum_lease_ms",
+        default=0,
+        maximum=LEASE_MS_RANGE[1],
+        level=3,
+        doc="Milliseconds beyond which delays never lengthen the lease of the timing profile auto; 0: up to 6000.",
+    ),
+    PropertyDef(
         name="TimingQuietPeriod",
         kind="D",
         attribute="timing_quiet_period_s",

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.states import NodePhase, ResourceState
+from clussvc.model.states import HealthFault, NodePhase, ResourceState
 
 TIE_REMEDY: Final = "Fencing is retried. To continue sooner,"
 """The start of the remedy in ``LiveView.tie``, after fencing has failed."""
@@ -63,6 +63,19 @@ class SuspensionView:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class DisksView:
+    """The disks of the nodes' data directories."""
+
+    faults: Mapping[NodeId, HealthFault] = field(default_factory=dict)
+    """The nodes that cannot write, or whose writes hang."""
+    own_error: str = ""
+    shortage: frozenset[NodeId] = frozenset()
+    """The nodes that cannot write, if the cluster cannot do without them."""
+    slow_ms: Mapping[NodeId, int] = field(default_factory=dict)
+    """The sync times of the slow disks."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LiveView:
     """A snapshot of one node's local state. It is cheap to create and is never replicated."""
 
@@ -85,6 +98,7 @@ class LiveView:
     """
     disk_problem: str | None = None
     """Like ``witness_problem``, for the quorum disk."""
+    disks: DisksView = field(default_factory=DisksView)
     trials: Mapping[NodeId, NodeUptime] = field(default_factory=dict)
     """The uptime of each up node."""
     worst_stall_ms: int = 0

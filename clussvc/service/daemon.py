@@ -422,6 +422,7 @@ class ClusterService(Runtime):
             send=lambda generation, kind, node, frame: self._logs.send_frame(generation, kind, node, frame),
             timing=lambda: self._timing,
             failed=self._log_failed,
+            slow_sync_ms=lambda: self._health_probe.slow_sync_ms,
         )
         self._log_storage = LogStorage(
             self._node_config,
@@ -623,6 +624,7 @@ class ClusterService(Runtime):
         self._fence_recorder.stop()
         self._fencing.stop(disarm=self._core.holds_nothing)
         self._logs.stop()
+        self._log_storage.close()
         self._witness.stop()
         self._health_probe.stop()
         self._types.stop()

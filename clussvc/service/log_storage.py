@@ -8,7 +8,10 @@ from __future__ import annotations
 import shutil
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
+
+import structlog
 
 from clussvc import codec
 from clussvc.comms.wire import FrameKind
@@ -27,8 +30,9 @@ from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.values import PriorProgress
 from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.core.actions import SetPeers, SwitchLog
-from clussvc.core.events import Event, FromLog, LeadershipChanged
+from clussvc.core.events import Event, FromLog, LeadershipChanged, SlowDisksChanged
 from clussvc.model.config import Config
+from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing, base_timing, disk_timing
@@ -37,6 +41,8 @@ from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap, write_boot
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
 from clussvc.setup.rollback_detection import RollbackDetector
+
+log = structlog.get_logger()
 
 IndexedConfig = tuple[int, Config]
 """A log index and the configuration at that index."""
@@ -51,6 +57,8 @@ class LogContext:
     """Sends a frame; the arguments are the log generation, the frame kind, the node and the frame."""
     timing: Callable[[], Timing]
     failed: Callable[[Exception], None]
+    slow_sync_ms: Callable[[], int] = lambda: 0
+    """Returns the health probe's sync time, or 0 if the disk is not slow."""
 
 
 class LogStorage:
@@ -71,6 +79,7 @@ class LogStorage:
         self._node_config = file
         self._bootstrap = bootstrap
         self._bootstrap_lock = threading.Lock()
+        self._background = ThreadPoolExecutor(1, "members")
         self._flags = flags
         self._rollback = rollback
         self._context = context
@@ -80,18 +89,32 @@ class LogStorage:
     # --- birth.json -------------------------------------------------------------------------------------------------
 
     def remember_members(self, action: SetPeers) -> None:
-        """Store the members in birth.json, so that the node can find them and rebuild a lost database from the log."""
+        """Store the members in birth.json, so that the node can find them and rebuild a lost database from the log.
+
+        The write runs in the background, because the core must not wait for a disk.
+        """
+        self._background.submit(self._store_members, action)
+
+    def close(self) -> None:
+        """Wait until the members are stored."""
+        self._background.shutdown()
+
+    def _store_members(self, action: SetPeers) -> None:
         file = self._node_config
         members = {file.node_id: (file.node, file.addresses, file.port)} | {
             int(node): (peer.name, peer.addresses, peer.port) for node, peer in action.peers.items()
         }
         with self._bootstrap_lock:
             if action.peers and members != self._bootstrap.members:
-                self._save_bootstrap(replace(self._bootstrap, members=members))
+                try:
+                    self._save_bootstrap(replace(self._bootstrap, members=members))
+                except ClusterError as error:
+                    # The database has them too. The next change of the peers, or the next start, tries again.
+                    log.warning("members.unwritten", because=error.message)
 
     def _save_bootstrap(self, bootstrap: Bootstrap) -> None:
-        self._bootstrap = bootstrap
         write_bootstrap(self._node_config, bootstrap)
+        self._bootstrap = bootstrap
 
     # --- Opening, creating and discarding logs ------------------------------------------------------------------------
 
@@ -194,6 +217,10 @@ class LogStorage:
             else:
                 rollback.clear_reverted()
 
+        def slow_disks_changed(sync_ms: dict[int, int]) -> None:
+            event = SlowDisksChanged(sync_ms={NodeId(node): ms for node, ms in sync_ms.items()})
+            context.notify(FromLog(generation=generation, event=event))
+
         rollback = self._rollback
         raft = RaftThread(
             node_id=file.node_id,
@@ -205,6 +232,8 @@ class LogStorage:
             initialized=initialized,
             prior=PriorProgress(applied=applied, reverted=bool(rollback.reverted_reason)),
             on_progress=keep_past,
+            slow_sync_ms=context.slow_sync_ms,
+            on_slow_disks=slow_disks_changed,
             state_machine=ReplicatedState(
                 context.notify, generation=generation, node_and_boot=(NodeId(file.node_id), self._boot)
             ),

@@ -7,6 +7,7 @@ action to its adapter.
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import threading
 import time
@@ -18,6 +19,7 @@ from typing import Any
 import structlog
 
 from clussvc import codec
+from clussvc.configdb.store import DatabaseFull
 from clussvc.core.actions import Action, FenceSelf, LogRecord, Reply, StopService
 from clussvc.core.events import (
     CommandArrived,
@@ -118,7 +120,7 @@ YIELD_S_MAX = 5.0
 SAVE_ATTEMPTS_MAX = 60
 SAVE_PAUSE_S = 1.0
 """Pause between save attempts. A database that cannot be written for a minute stops the service, since its directory
-also holds the replicated log.
+also holds the replicated log. A full disk does not: the save waits for space.
 """
 
 ENTRIES_WAITING_MAX = 100_000
@@ -197,7 +199,7 @@ class HistoryWriter:
         self._changed = threading.Condition()
         self._pending: tuple[int, Config] | None = None
         self._entries: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
-        self._closing = False
+        self._closing = self._awaits_space = False
         self._yield_until_s = self._gathered_s = 0.0
         self._readers = 0
         self._last_cursor = self._added_cursor = self._wanted_cursor = store.last_cursor()
@@ -223,7 +225,8 @@ class HistoryWriter:
         with self._changed:
             self._wanted_cursor = self._added_cursor
             self._changed.notify_all()
-        self.wait(after=self._added_cursor - 1, wait_ms=CATCH_UP_MS)
+        if not self._awaits_space:
+            self.wait(after=self._added_cursor - 1, wait_ms=CATCH_UP_MS)
 
     def wait(self, *, after: int, wait_ms: int) -> None:
         """Wait until an entry newer than ``after`` is written, or the timeout expires."""
@@ -278,16 +281,27 @@ class HistoryWriter:
         """Save, retrying after transient errors such as a busy file or a full disk. The replicated log has everything
         anyway.
         """
-        for attempt in range(1, SAVE_ATTEMPTS_MAX + 1):
+        attempts = itertools.count(1)
+        while True:
             try:
                 self._store.save(index, config, entries)
+                self._awaits_space = False
                 return
+            except DatabaseFull as error:
+                if self._closing:
+                    # A later save would leave a gap in the history, whereas the next start replays the log.
+                    self._pending = None
+                    return
+                if not self._awaits_space:
+                    log.warning("database.retry", because=error.message, attempt=1)
+                self._awaits_space = True
             except ClusterError as error:
+                attempt = next(attempts)
                 if not error.retryable or attempt == SAVE_ATTEMPTS_MAX:
                     raise
                 log.warning("database.retry", because=error.message, attempt=attempt)
-                with self._changed:
-                    self._changed.wait_for(lambda: self._closing, SAVE_PAUSE_S)
+            with self._changed:
+                self._changed.wait_for(lambda: self._closing, SAVE_PAUSE_S)
 
 
 class Runtime:

@@ -28,6 +28,7 @@ _SET_BY_ACTIONS: Final = ("PersistentState", "MaintenanceMode")
 _LABELS: Final = {
     "TimingProfile": "Failure detection",
     "MinimumLease": "Shortest lease",
+    "MaximumLease": "Longest lease",
     "TimingQuietPeriod": "Quiet time before a shorter lease",
     "UtcOffsetMinutes": "Time zone offset",
     "DynamicVotes": "Adjust votes automatically",

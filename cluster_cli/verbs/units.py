@@ -94,7 +94,7 @@ PLAIN: Final = Quantity()
 COMMON: Final[Mapping[str, Quantity]] = {
     name.casefold(): quantity
     for names, quantity in (
-        ("MinimumLease RestartPeriod PendingTimeout Timeout", Quantity("ms")),
+        ("MinimumLease MaximumLease RestartPeriod PendingTimeout Timeout", Quantity("ms")),
         ("LooksAlivePollInterval IsAlivePollInterval", Quantity("ms", "default")),
         ("RetryPeriodOnFailure", Quantity("ms", "backoff")),
         ("TimingQuietPeriod QuarantinePeriod QuarantineDuration", Quantity("s")),

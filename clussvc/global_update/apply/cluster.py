@@ -10,7 +10,7 @@ from typing import Final
 from clussvc.global_update.apply.constraints import with_renamed_references
 from clussvc.global_update.apply.network.networks import find_network, with_network
 from clussvc.global_update.apply.quorum.change import check_quorum
-from clussvc.global_update.apply.quorum.timing import with_timing_settings
+from clussvc.global_update.apply.quorum.timing import maximum_lease_problem, with_timing_settings
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.apply.sites import with_moves_to_new_site
 from clussvc.global_update.checks.names import check_name, check_new_name
@@ -141,6 +141,8 @@ def set_cluster_properties(config: Config, update: SetClusterProperties) -> Resu
     if isinstance(private, Report):
         return private
     wanted = replace(config, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    if problem := maximum_lease_problem(config, wanted):
+        return bad_property(owner, "MaximumLease", problem)
     changed = with_timing_settings(config, wanted, profile_set="timing" in common)
     if config.witness_open and config.fencing_breaks_ties != changed.fencing_breaks_ties:
         # Close it, so that it is not open again as soon as the property is set again.

@@ -20,7 +20,6 @@ from clussvc.membership.adaptive.policy import (
     STEPS_MS,
     LeaseNeed,
     lease_for_delay,
-    step_at_least,
 )
 
 AFTERMATH_MS: Final = 1_000
@@ -31,9 +30,6 @@ LONG_DELAY_MS: Final = STEPS_MS[0]
 
 RECURRENCE_PERIODS_MAX: Final = 16
 """Long delays that are further apart than this many quiet periods are unrelated."""
-
-ELECTION_LEASE_MAX_MS: Final = 1_000
-"""The longest lease that needless Raft elections can cause."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -78,11 +74,9 @@ class DelayMeter:
                 return
         self._record(delay_ms, because, now_ms)
 
-    def deposed(self, lease_ms: int, now_ms: int) -> None:
-        """Record that this node lost the Raft leadership while it kept its lease. A slow disk causes that."""
-        if lease_ms < ELECTION_LEASE_MAX_MS:
-            because = "was replaced as the Raft leader although it was reachable"
-            self._keep(step_at_least(lease_ms + 1), _Evidence(because=because, at_ms=now_ms))
+    def require(self, need: LeaseNeed, now_ms: int) -> None:
+        """Record the lease that the response time of a disk or of the witness calls for."""
+        self._keep(need.lease_ms, _Evidence(because=need.because, at_ms=now_ms))
 
     def need(self, now_ms: int) -> LeaseNeed:
         """Return the lease that this node needs now."""

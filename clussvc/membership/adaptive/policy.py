@@ -32,6 +32,11 @@ LIGHT_TYPES: Final = frozenset(
 for a disk or a server, and keep at least the release budget of the profile ``lan``.
 """
 
+WITNESS_REQUESTS: Final = 4
+"""The time for the witness's decision, in requests: two reads, and a write that counts twice."""
+TIE_HEARTBEATS: Final = 3.5
+"""The heartbeat intervals of a lease that may have passed when the witness is queried."""
+
 SMALL_NODES_MAX: Final = 8
 SMALL_RESOURCES_MAX: Final = 100
 
@@ -52,6 +57,34 @@ def step_at_least(lease_ms: int) -> int:
 def lease_for_delay(delay_ms: int) -> int:
     """Return the step that leaves the margin for this delay."""
     return step_at_least(MARGIN * delay_ms)
+
+
+def need_for_slow_disk(sync_ms: int) -> LeaseNeed:
+    """Return the need of a node with a slow disk. No lease waits for a sync, but a release may touch files."""
+    return LeaseNeed(lease_ms=AUTO_START_MS, because=f"took {sync_ms} ms to sync its disk")
+
+
+def need_for_witness(response_ms: int) -> LeaseNeed:
+    """Return the lease within which a node notices a tie and has the witness decide it."""
+    decision_ms = WITNESS_REQUESTS * response_ms
+    enough = (ms for ms in STEPS_MS if ms - TIE_HEARTBEATS * auto_timing(ms).heartbeat_interval_ms >= decision_ms)
+    return LeaseNeed(lease_ms=next(enough, STEPS_MS[-1]), because=f"waited {response_ms} ms for the witness")
+
+
+def need_for_quorum_disk(renewal_ms: int) -> LeaseNeed:
+    """Return the lease that leaves the margin for renewing the disk lease."""
+    return LeaseNeed(lease_ms=lease_for_delay(renewal_ms), because=f"waited {renewal_ms} ms for the quorum disk")
+
+
+def limited(config: Config, need: LeaseNeed) -> LeaseNeed:
+    """Return the need, reduced to MaximumLease. The floor takes precedence."""
+    if not 0 < config.maximum_lease_ms < need.lease_ms:
+        return need
+    floor = lease_floor(config)
+    if floor.lease_ms > config.maximum_lease_ms:
+        return floor
+    because = f"MaximumLease is {config.maximum_lease_ms}, although {need.because}"
+    return LeaseNeed(lease_ms=config.maximum_lease_ms, because=because)
 
 
 def lease_floor(config: Config) -> LeaseNeed:
@@ -80,7 +113,7 @@ def _reason_for_caution(config: Config) -> str:
 
 
 def wanted_lease(config: Config, reporter: NodeId | None = None) -> LeaseNeed:
-    """Return the lease that satisfies the floor and every node that is up.
+    """Return the lease that satisfies the floor and every node that is up, as far as MaximumLease allows.
 
     ``reporter`` counts even if it is down, because the short lease may be what keeps it from being admitted.
     """
@@ -90,4 +123,4 @@ def wanted_lease(config: Config, reporter: NodeId | None = None) -> LeaseNeed:
         if (node.up or node.id == reporter) and lease_ms > wanted.lease_ms:
             because = node.needed_lease_because or "has not completed its first quiet period"
             wanted = LeaseNeed(lease_ms=lease_ms, because=f"{node.name} {because}")
-    return wanted
+    return limited(config, wanted)

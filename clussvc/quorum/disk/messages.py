@@ -206,6 +206,8 @@ class DiskLeaseRenewed:
     """The previous owner; None if there was none."""
     previous_over_ms: int
     """When the previous owner's disk lease expired. It granted nothing after that."""
+    renewal_ms: int = 0
+    """How long the renewal took; 0 after a takeover."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

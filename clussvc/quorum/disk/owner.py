@@ -391,7 +391,7 @@ class DiskOwner:
             self._stop_for_rival()
         self._lease.until_ms = max(self._lease.until_ms, began_ms + min(hold_ms, written_ms))
         if self._lease.role is DiskRole.OWNER:
-            self._out.put(self._lease.event)
+            self._out.put(replace(self._lease.event, renewal_ms=self._context.now_ms - began_ms))
             self._health.passed(has_owner=True)
             self._consider_yielding(slots)
 

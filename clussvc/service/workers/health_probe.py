@@ -4,6 +4,8 @@ One thread repeatedly writes, syncs and removes a small file. It is separate bec
 thread polls that result and the connections, a few times per second while anything is in doubt, and notifies the core
 of changes. The core decides what follows (:mod:`clussvc.membership.node_health`).
 
+The first thread also times its writes, and restores the reserved space (:mod:`clussvc.linux.space_reserve`).
+
 The file also holds the node's last sign of life (:mod:`clussvc.service.workers.sign_of_life`). In that case it is
 removed only after the next one is written.
 """
@@ -19,6 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.core.events import HealthProbed
+from clussvc.linux.space_reserve import restore_reserve
 from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.ids import NodeId
 
@@ -30,6 +33,11 @@ WRITE_RETRY_S: Final = 1.0
 """Delay after a failed write, and while the node is not a member."""
 STUCK_S: Final = 5.0
 """Time after which a write counts as hung. Busy disks occasionally take seconds."""
+SLOW_S: Final = 0.1
+SLOW_FOR_S: Final = 2.0
+"""The disk counts as slow when every write has taken at least SLOW_S for this long."""
+SPACE_POLL_S: Final = 1.0
+"""How often free space is polled between writes. Nodes that fill up together must notice that before one withdraws."""
 
 MEMBER_BYTES: Final = 4_096
 JOINING_BYTES: Final = 1_048_576
@@ -69,6 +77,22 @@ def try_to_write(directory: Path, size: int, record: bytes = b"") -> str:
     return ""
 
 
+def _reserve_problem(directory: Path) -> str:
+    """Restore the reserved space. Returns the error message, or an empty string."""
+    try:
+        restore_reserve(directory)
+    except OSError as error:
+        return f"{directory} cannot be written: {error.strerror}"
+    return ""
+
+
+def _seems_full(directory: Path) -> bool:
+    try:
+        return not os.statvfs(directory).f_bavail
+    except OSError:
+        return False
+
+
 class HealthProber:
     """The health probe of one node. ``start`` and ``stop`` may be called once each."""
 
@@ -93,6 +117,9 @@ class HealthProber:
         self._unwritable = ""
         self._began_s: float | None = None
         """When the current write began."""
+        self._slow_from_s: float | None = None
+        self.slow_sync_ms = 0
+        """How long a synced write takes while the disk is slow; otherwise 0."""
         self._stopping = threading.Event()
         self._due = threading.Event()
         self._writer = threading.Thread(target=self._write, name="probe", daemon=True)
@@ -129,11 +156,15 @@ class HealthProber:
         while not self._stopping.is_set():
             member = self._is_member()
             before = self._unwritable
-            self._unwritable = self._write_once(MEMBER_BYTES if member else JOINING_BYTES)
+            self._unwritable = self._write_once(MEMBER_BYTES if member else JOINING_BYTES) or _reserve_problem(
+                self._directory
+            )
             if self._unwritable != before:
                 self._due.set()
-            next_s = time.monotonic() + (WRITE_INTERVAL_S if member and not self._unwritable else WRITE_RETRY_S)
-            while self._record_due.wait(max(0, next_s - time.monotonic())):
+            pause_s = WRITE_INTERVAL_S if member and not self._unwritable else WRITE_RETRY_S
+            suspect = self._slow_from_s is not None and not self.slow_sync_ms
+            next_s = time.monotonic() + (POLL_INTERVAL_S if suspect else pause_s)
+            while self._await_record(next_s):
                 self._record_due.clear()
                 stopping = self._stopping.is_set()
                 self._write_once(MEMBER_BYTES)
@@ -141,10 +172,23 @@ class HealthProber:
                     return
         self._write_once(MEMBER_BYTES)
 
+    def _await_record(self, until_s: float) -> bool:
+        """Wait until the sign of life is to be stored (True), or until the next probe is due (False)."""
+        while not self._record_due.wait(min(SPACE_POLL_S, max(0, until_s - time.monotonic()))):
+            if time.monotonic() >= until_s or _seems_full(self._directory):
+                return False
+        return True
+
     def _write_once(self, size: int) -> str:
-        self._began_s = time.monotonic()
+        began_s = self._began_s = time.monotonic()
         problem = try_to_write(self._directory, size, self._record())
-        self._began_s = None
+        self._began_s, now_s = None, time.monotonic()
+        if now_s - began_s < SLOW_S:
+            self._slow_from_s, self.slow_sync_ms = None, 0
+        else:
+            self._slow_from_s = self._slow_from_s or began_s
+            if now_s - self._slow_from_s >= SLOW_FOR_S:
+                self.slow_sync_ms = round(1000 * (now_s - began_s))
         return problem
 
     def _poll(self) -> None:

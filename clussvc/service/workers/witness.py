@@ -137,7 +137,7 @@ class WitnessManager:
                 self._close()
             elif not is_store_url(witness.path):
                 if request is None:
-                    self._notify(WitnessChecked(problem=self._check(witness)))
+                    self._notify(self._timed_check(witness))
             elif request is None or time.monotonic() >= due_s:
                 # A node without quorum keeps querying, and must still report why the witness does not help.
                 due_s = time.monotonic() + CHECK_S
@@ -182,11 +182,11 @@ class WitnessManager:
 
     def _start_store_check(self, witness: Witness) -> None:
         def check() -> None:
-            problem = self._check(witness)
+            checked = self._timed_check(witness)
             with self._wake:
                 self._is_checking = False
                 if self._witness is witness:
-                    self._notify(WitnessChecked(problem=problem))
+                    self._notify(checked)
                 else:
                     self._check_now = True
                     self._wake.notify()
@@ -195,6 +195,11 @@ class WitnessManager:
             if not self._is_checking:
                 self._is_checking = True
                 threading.Thread(target=check, name="witness-check", daemon=True).start()
+
+    def _timed_check(self, witness: Witness) -> WitnessChecked:
+        began_s = time.monotonic()
+        problem = self._check(witness)
+        return WitnessChecked(problem=problem, response_ms=0 if problem else round(1000 * (time.monotonic() - began_s)))
 
     def _check(self, witness: Witness) -> str:
         # A dead file server may block this thread for minutes, and the witness must not be shown as reachable

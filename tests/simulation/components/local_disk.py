@@ -16,6 +16,7 @@ from pathlib import Path
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.storage import AppendFile
 from clussvc.linux.space_reserve import RESERVE_BYTES, NoSpace
+from clussvc.service.workers.health_probe import SLOW_FOR_S, SLOW_S, WRITE_INTERVAL_S
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +48,7 @@ class Disk:
         self.sync_ms = 0
         """How long every sync takes. The Raft log's thread is blocked meanwhile."""
         self._busy_until_us = -1
+        self._fast_us = 0
         self._not_yet: list[tuple[int, Path, int]] = []
         """Syncs delayed by a stall: completion time, file, and the number of bytes that are durable until then."""
 
@@ -59,6 +61,12 @@ class Disk:
     def wait_us(self) -> int:
         """The time until the syncs so far complete, on a slow or a stalled disk."""
         return max(self.busy_us, self.stalled_until_us - self._now_us())
+
+    def probe(self) -> int:
+        """Return the sync time that the health probe reports. It notices a slow disk as late as the real one may."""
+        if self.sync_ms < 1000 * SLOW_S:
+            self._fast_us = self._now_us()
+        return self.sync_ms if self._now_us() - self._fast_us > 1e6 * (WRITE_INTERVAL_S + SLOW_FOR_S) else 0
 
     def _sync(self) -> None:
         self._busy_until_us = self._now_us() + self.busy_us + 1000 * self.sync_ms

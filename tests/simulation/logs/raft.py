@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -17,7 +17,7 @@ from clussvc.consensus.raft.api import SNAPSHOT_NAME, Outcome, OutcomeKind, Raft
 from clussvc.consensus.raft.persistence.initial_snapshot import store_initial_snapshot
 from clussvc.consensus.raft.values import PriorProgress
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk
-from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure
+from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure, SlowDisksChanged
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
@@ -43,6 +43,7 @@ class _Member:
     wake_us: int = -1
     """The time of the next scheduled step; -1 if there is none."""
     last_notified: tuple[int | None, bool, frozenset[int]] = (None, False, frozenset())
+    slow_disks: dict[int, int] = field(default_factory=dict)
     blocked_until_us: int = -1
     """Until this time the disk is stalled: the previous step's writes are not durable, and no step runs."""
 
@@ -294,6 +295,7 @@ class RaftLog:
             return
         # Disk requests of this step complete when the stall ends, and so does everything that depends on them.
         member.blocked_until_us = machine.disk.stalled_until_us
+        member.node.disk_probed(machine.disk.probe())
         member.node.step()
         if self._members.get(machine.id) is not member:
             return
@@ -301,6 +303,9 @@ class RaftLog:
             # The extra microsecond lets the frames and events of this step go first.
             member.blocked_until_us = max(member.blocked_until_us, self.world.scheduler.now_us + busy_us + 1)
         machine.reverted = member.node.reverted
+        if member.node.slow_disks != member.slow_disks:
+            member.slow_disks = member.node.slow_disks
+            self._notify_core(machine, SlowDisksChanged(sync_ms=member.slow_disks))
         self._notify(machine, member)
         wait_s = member.node.next_wake_s() - machine.clock.now_us / 1_000_000
         self._wake(machine, member, max(0.2, wait_s * 1000))
@@ -324,7 +329,7 @@ class RaftLog:
         members = frozenset(NodeId(other) for other in node.members)
         self._notify_core(machine, LeadershipChanged(leader=leader, is_leader=leads, members=members))
 
-    def _notify_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed) -> None:
+    def _notify_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed | SlowDisksChanged) -> None:
         from_log = FromLog(generation=self._generation, event=event)
         if machine.disk.busy_us:
             self.world.post_later(machine, machine.disk.busy_us / 1000, from_log)

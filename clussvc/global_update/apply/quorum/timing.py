@@ -7,12 +7,24 @@ from dataclasses import replace
 from clussvc.global_update.apply.quorum.change import with_timing
 from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_node
 from clussvc.global_update.updates import ReportLeaseNeed, ReportStall
-from clussvc.membership.adaptive.policy import STEPS_MS, LeaseNeed, step_at_least, wanted_lease
+from clussvc.membership.adaptive.policy import STEPS_MS, LeaseNeed, limited, step_at_least, wanted_lease
 from clussvc.model.config import Config
 from clussvc.model.reports import Report, Severity, bad_argument
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
 
 REASON_LENGTH_MAX = 500
+
+
+def maximum_lease_problem(before: Config, wanted: Config) -> str:
+    """Return why a new MaximumLease is invalid, or an empty string.
+
+    MinimumLease may later be raised above it, as a restart in place does.
+    """
+    maximum_ms, least_ms = wanted.maximum_lease_ms, max(STEPS_MS[0], wanted.minimum_lease_ms)
+    if maximum_ms == before.maximum_lease_ms or not 0 < maximum_ms < least_ms:
+        return ""
+    limit = "MinimumLease" if least_ms > STEPS_MS[0] else "the shortest lease of the profile auto"
+    return f"{maximum_ms} ms is less than {limit}; choose at least {least_ms}, or 0 for no limit"
 
 
 def with_timing_settings(before: Config, wanted: Config, *, profile_set: bool) -> Config:
@@ -29,8 +41,9 @@ def with_timing_settings(before: Config, wanted: Config, *, profile_set: bool) -
         }
         config = replace(config, nodes=nodes)
         need = wanted_lease(config)
-        return _with_lease(config, need if need.lease_ms >= lease_ms else replace(need, lease_ms=lease_ms))
-    if wanted.minimum_lease_ms != before.minimum_lease_ms:
+        start = limited(config, replace(need, lease_ms=lease_ms))
+        return _with_lease(config, need if need.lease_ms >= start.lease_ms else start)
+    if (wanted.minimum_lease_ms, wanted.maximum_lease_ms) != (before.minimum_lease_ms, before.maximum_lease_ms):
         return _with_lease(config, wanted_lease(config))
     return config
 

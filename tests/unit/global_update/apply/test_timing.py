@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.global_update.apply.cluster import set_cluster_properties
 from clussvc.global_update.object_values import values_of
 from clussvc.global_update.updates import (
     CloseWitness,
@@ -111,6 +112,26 @@ def test_setting_auto_again_keeps_the_lease_and_a_fixed_profile_ignores_reports(
     assert auto.do(setting(TimingProfile="auto")).config.timing.lease_ms == 1_400
 
     assert need(auto.do(setting(TimingProfile="lan")), N2, 6_000) == 500
+
+
+def test_the_maximum_lease_limits_what_the_nodes_need(auto):
+    auto.do(SetLevel(level=3))
+    need(auto, N2, 2_000)
+
+    assert auto.do(setting(MaximumLease=900)).config.timing.lease_ms == need(auto, N2, 6_000) == 900
+    assert auto.config.lease_because.startswith("MaximumLease is 900, although ")
+    assert auto.do(setting(MaximumLease=0)).config.timing.lease_ms == 6_000
+    auto.do(setting(TimingProfile="wan"))
+    assert auto.do(setting(TimingProfile="auto", MaximumLease=900)).config.timing.lease_ms == 900
+    assert auto.do(setting(MinimumLease=6_000)).config.timing.lease_ms == 6_000
+
+
+@pytest.mark.parametrize(("minimum_ms", "maximum_ms", "least_ms"), [(0, 199, 200), (2_000, 1_000, 2_000)])
+def test_a_maximum_lease_below_the_minimum_is_refused(auto, minimum_ms, maximum_ms, least_ms):
+    auto.do(SetLevel(level=3))
+    refusal = set_cluster_properties(auto.config, setting(MinimumLease=minimum_ms, MaximumLease=maximum_ms))
+
+    assert f"choose at least {least_ms}" in refusal.message
 
 
 def test_the_minimum_lease_takes_effect_at_once_in_both_directions(auto):

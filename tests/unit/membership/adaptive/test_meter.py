@@ -78,12 +78,3 @@ def test_delays_that_the_minimum_lease_allows_for_are_not_remembered(meter):
     meter.minimum_ms = 0
 
     assert meter.need(1).lease_ms == 200
-
-
-def test_needless_elections_raise_the_need_step_by_step_up_to_a_limit(meter):
-    needs = [200]
-    for now_ms in range(6):
-        meter.deposed(needs[-1], now_ms)
-        needs.append(meter.need(now_ms).lease_ms)
-
-    assert needs == [200, 350, 500, 700, 1_000, 1_000, 1_000]

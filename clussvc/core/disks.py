@@ -1,0 +1,81 @@
+"""Full data directories in the core (docs/decisions/slow-and-full-disks.md).
+
+A node that cannot write normally leaves its groups to the others. In a *space shortage* too few others can write, so it
+keeps working on its reserved space, and that space is kept for failovers.
+"""
+
+from __future__ import annotations
+
+from clussvc.core.context import NodeContext
+from clussvc.core.events import CommandArrived
+from clussvc.global_update import updates
+from clussvc.model.ids import NodeId
+from clussvc.model.missing_votes import joined
+from clussvc.model.records import NOBODY
+from clussvc.model.reports import Report
+from clussvc.model.states import HealthFault
+from clussvc.model.view import DisksView
+from clussvc.quorum.majority import is_majority
+
+_OPERATIONS = (
+    *(updates.MoveGroup, updates.OnlineGroup, updates.OfflineGroup, updates.ClearFailures),
+    *(updates.OnlineResource, updates.OfflineResource, updates.RestartResources, updates.SetMaintenanceMode),
+    *(updates.PauseNode, updates.ResumeNode, updates.StopNode, updates.ClearQuarantine),
+    *(updates.ConfirmNodeDown, updates.NodeFenced, updates.RecordFencing),
+)
+"""The small updates that an administrator needs in an incident. They may use the reserved space."""
+
+
+def disk_faults(context: NodeContext, own: HealthFault) -> dict[NodeId, HealthFault]:
+    """Return the disk fault that each node has last reported, if any. ``own`` is this node's fault."""
+    faults = {context.node: own}
+    for peer in context.table.peers:
+        if (heartbeat := context.table.last(peer)) is not None:
+            faults[peer] = heartbeat.fault
+    return {node: fault for node, fault in faults.items() if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK)}
+
+
+def space_shortage(context: NodeContext, own: HealthFault) -> frozenset[NodeId]:
+    """Return the reachable nodes that cannot write if the cluster cannot do without them, and otherwise none."""
+    config, faults = context.config, disk_faults(context, own)
+    if config is None or not faults:
+        return frozenset()
+    silences = {peer: context.table.silent_ms(peer, context.now_ms) for peer in context.table.peers}
+    heard = {peer for peer, ms in silences.items() if ms is not None and ms <= context.timing.lease_ms} | {context.node}
+    writable = heard - faults.keys()
+    if config.quorum.on_disk:
+        enough = context.coordinator in writable
+    elif config.witness.configured or config.fencing_breaks_ties:
+        enough = 2 * len(writable & config.voters) >= len(config.voters)
+    else:
+        enough = is_majority(writable, config.voters)
+    return frozenset(() if enough else (node for node in heard if faults.get(node) is HealthFault.UNWRITABLE))
+
+
+def disks_view(context: NodeContext, own: HealthFault, own_error: str) -> DisksView:
+    """Return what the status shows about the data directories."""
+    return DisksView(
+        faults=disk_faults(context, own),
+        own_error=own_error,
+        shortage=space_shortage(context, own),
+        slow_ms=context.leader.slow_disks,
+    )
+
+
+def refusal_for_space(context: NodeContext, own: HealthFault, command: CommandArrived) -> Report | None:
+    """Refuse an administrator's change of the configuration during a space shortage."""
+    config, full = context.config, space_shortage(context, own)
+    if config is None or not full or config.quorum.on_disk:
+        return None
+    # Without a leader the reserve is probably used up, and nothing could be committed.
+    if context.coordinator is not None and (command.author == NOBODY or _is_operation(command.update)):
+        return None
+    names = joined([config.node_name(node) for node in sorted(full)])
+    message = f"The data directory is full or read-only on {names}. Nothing was changed. Free disk space and try again."
+    return Report(code="disk-full", status=112, message=message)
+
+
+def _is_operation(update: updates.Update) -> bool:
+    if isinstance(update, updates.Batch):
+        return all(map(_is_operation, update.updates))
+    return isinstance(update, _OPERATIONS)

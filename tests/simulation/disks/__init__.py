@@ -1,0 +1,1 @@
+"""Scenarios with slow and full data directories."""
