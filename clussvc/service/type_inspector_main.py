@@ -26,6 +26,7 @@ from clussvc.resources.sdk.validation import (
     call_check,
     call_ready,
     call_suspension_obstacle,
+    code_of,
     suspension_summary,
     timeouts_among,
 )
@@ -85,13 +86,14 @@ def _answer_about_type(question: dict[str, Any]) -> dict[str, Any]:
 
 
 def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str, ...]]:
-    """Return, for each resource, why this node cannot run it. A type that times out is not called again."""
+    """Return, for each resource, why this node cannot run it. Code that times out is not called again."""
     catalogue = TypeCatalogue()
-    hung: dict[str, tuple[str, ...]] = {}
+    hung: dict[tuple[str, str], tuple[str, ...]] = {}
     found = []
     for name, plain in resources:
-        problems = hung.get(name) or _ready(catalogue, name, _from_json(dict[str, PropertyValue], plain), limit_s)
-        hung[name] = timeouts_among(problems, round(limit_s * 1000))
+        code = code_of(name, plain)
+        problems = hung.get(code) or _ready(catalogue, name, _from_json(dict[str, PropertyValue], plain), limit_s)
+        hung[code] = timeouts_among(problems, round(limit_s * 1000))
         found.append(problems)
     return found
 
@@ -139,12 +141,16 @@ def main() -> int:
     if "patient" in sys.argv[1:]:
         _lower_priority()
     # Output printed by a type must not be mistaken for a reply.
-    answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
+    answers = os.fdopen(os.dup(1), "w", encoding="utf-8", errors="replace")  # The service cannot store surrogates.
     os.dup2(2, 1)
+    # Nor may a type read the requests.
+    questions = os.fdopen(os.dup(0), encoding="utf-8")
+    with open(os.devnull, "rb") as nothing:
+        os.dup2(nothing.fileno(), 0)
     # The service may die in the middle of a request, or before the reply.
     with contextlib.suppress(BrokenPipeError), answers:
-        while (line := sys.stdin.readline()).endswith("\n"):
-            print(json.dumps(answer(json.loads(line))), file=answers, flush=True)
+        while (line := questions.readline()).endswith("\n"):
+            print(json.dumps(answer(json.loads(line)), ensure_ascii=False), file=answers, flush=True)
     return 0
 
 

@@ -6,6 +6,7 @@ The rules are among the invariants listed in :mod:`clussvc.resources.monitor.run
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final, assert_never
 
 from clussvc.model.ids import GroupId, ResourceId
@@ -25,6 +26,8 @@ from clussvc.resources.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.resources.monitor.failsafe.deadman import Deadman, StartGate
 from clussvc.resources.monitor.failsafe.terminate_requests import TerminateRequests
 from clussvc.resources.monitor.handle import ResourceHandle
+from clussvc.resources.monitor.isolation.threads import acting_for
+from clussvc.resources.monitor.protocol import OVERSIZED
 from clussvc.resources.monitor.resource_slot import Announcing, FollowsGroup, ResourceSlot
 from clussvc.resources.monitor.state_table import StateTable
 from clussvc.resources.monitor.suspension.resumer import Resumer
@@ -64,6 +67,13 @@ class CommandHandler:
         slot = self._states.slots.get(spec.resource)
         if slot is None:
             slot = self._states.slots[spec.resource] = ResourceSlot(spec=spec, handle=self._make_handle(spec))
+        slot.oversized = str(spec.private.get(OVERSIZED, ""))
+        if slot.oversized:
+            known = slot.spec
+            spec = replace(spec, private=known.private, checkpoints=known.checkpoints, providers=known.providers)
+            slot.handle.raise_warning("oversized", slot.oversized)
+        else:
+            slot.handle.clear_warning("oversized")
         if slot.spec.maintenance and not spec.maintenance:
             # Check now: a failure during maintenance mode may have been signalled only once.
             slot.want_is_alive, slot.ignored_failure = True, ""
@@ -72,7 +82,8 @@ class CommandHandler:
         instance: object = slot.instance
         if spec.group_serves != slot.spec.group_serves and isinstance(instance, FollowsGroup):
             # Done here and not in a worker, so that it precedes the commands that stop the group's servers.
-            instance.set_group_serves(spec.group_serves)
+            with acting_for(spec.resource, slot.handle.failed):
+                instance.set_group_serves(spec.group_serves)
         slot.spec = spec
         slot.want_close = False
         slot.want_reload = slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)

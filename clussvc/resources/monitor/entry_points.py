@@ -23,6 +23,7 @@ from clussvc.resources.monitor.checkpoints import CheckpointManager
 from clussvc.resources.monitor.failsafe.undo_log import UndoLog
 from clussvc.resources.monitor.poll_schedule import PollKind
 from clussvc.resources.monitor.resource_slot import ResourceSlot, SlowlyChecked, TypeInstance, TypeRegistry
+from clussvc.resources.sdk.errors import describe_error as describe_error
 from clussvc.resources.sdk.property_bag import plain_text
 from clussvc.resources.types.base import ADOPTS, CANNOT_ASK, STILL_RUNNING, ResourceType, declares_suspension
 from clussvc.resources.types.signatures import OPTIONAL_METHODS, has_parameters
@@ -70,6 +71,8 @@ class EntryPoints:
         """Create and open a new instance of the type."""
         if slot.instance is not None:
             self.close(slot)
+        if slot.oversized:
+            raise ClusterError("message-too-large", slot.oversized)
         instance = self._catalogue.create(slot.spec.type, slot.handle)
         slot.instance = instance
         instance.open()
@@ -324,7 +327,9 @@ class EntryPoints:
         if instance is not None:
             try:
                 instance.terminate()
-            except Exception as error:  # noqa: BLE001 -- the kill that follows does not depend on it
+            except CallAborted:
+                raise
+            except BaseException as error:  # noqa: BLE001 -- the kill that follows does not depend on it
                 if isinstance(error, ClusterError) and error.code in MAY_STILL_RUN:
                     return error
                 slot.handle.log_error(f"terminate failed: {describe_error(error)}")
@@ -365,7 +370,7 @@ def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
 
 
 def _poll_timeout_ms(instance: object) -> int:
-    return instance.health_check_timeout_ms() if isinstance(instance, SlowlyChecked) else 0
+    return int(instance.health_check_timeout_ms()) if isinstance(instance, SlowlyChecked) else 0
 
 
 def _suspension_obstacle(slot: ResourceSlot) -> str:
@@ -387,12 +392,3 @@ def _returns_late(aborted: Call | None, limit_ms: int) -> bool:
     if aborted is None or not aborted.started or aborted.finished.is_set():
         return False
     return aborted.finished.wait(limit_ms / 1000)
-
-
-def describe_error(error: object) -> str:
-    """Format an exception for a message. A ClusterError is shown without its class name."""
-    if isinstance(error, ClusterError):
-        return plain_text(error.message)
-    if isinstance(error, CallAborted):
-        return "it was aborted"
-    return plain_text(f"{type(error).__name__}: {error}")

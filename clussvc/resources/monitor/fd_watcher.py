@@ -44,12 +44,26 @@ class FdWatcher:
             done.wait(1.0)
 
     def _set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
+        known = self._watches.get(fd)
+        if known is not None and known.resource != resource and (handler is None or self._is_open(fd)):
+            return  # The caller's number is wrong or out of date, and another resource needs its watch.
         if self._watches.pop(fd, None) is not None:
             with contextlib.suppress(KeyError, OSError, ValueError):
                 self._loop.selector.unregister(fd)
         if handler is not None:
             watch = self._watches[fd] = _Watch(resource, fd, handler)
             self._listen(watch)
+
+    def _is_open(self, fd: int) -> bool:
+        """Return whether the number still refers to the file that was registered. Only then can epoll modify it."""
+        selector = self._loop.selector
+        try:
+            key = selector.get_key(fd)
+            selector.modify(fd, selectors.EVENT_WRITE, key.data)
+            selector.modify(fd, key.events, key.data)
+        except (KeyError, OSError):
+            return False
+        return True
 
     def _listen(self, watch: _Watch) -> None:
         try:

@@ -50,6 +50,8 @@ from clussvc.model.states import StateChangeReason
 from clussvc.resources.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.resources.monitor.failsafe.deadman import StartGate
 from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
+from clussvc.resources.monitor.isolation import arguments
+from clussvc.resources.monitor.isolation.rate_limit import RateLimit
 from clussvc.resources.monitor.notices import NoticeLimiter
 from clussvc.resources.monitor.process.cgroups import MonitorCgroups, ResourceOrigin
 from clussvc.resources.monitor.process.output_files import OutputFiles
@@ -97,7 +99,7 @@ class HandleSink:
         """Return the release budget of the current timing profile."""
         raise NotImplementedError
 
-    def progressed(self, resource: ResourceId, checkpoint: int) -> None:
+    def progressed(self, resource: ResourceId, checkpoint: str) -> None:
         """Report progress of a pending resource."""
         raise NotImplementedError
 
@@ -174,7 +176,8 @@ class ResourceHandle:
         """The commands that ``run`` is waiting for, with the calls that started them."""
         self.replica_name = ""
         """The replica that this run has looked up in order to promote it."""
-        self._fds: set[int] = set()
+        self._fds: dict[object, int] = {}
+        """The watched descriptors, by the number or file object that was passed."""
         self._adopted: dict[int, int] = {}
         """Processes that entry points forked directly: pid and start time."""
         self.call: Call | None = None
@@ -190,7 +193,9 @@ class ResourceHandle:
         self.primary_address = spec.primary_address
         self._current_providers = spec.providers
         self.mirror = spec.mirror
-        self._notices = NoticeLimiter(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
+        self._log_limit, self._progress_limit, self._change_limit = RateLimit(), RateLimit(), RateLimit()
+        self._dropped_lines = 0
+        self._notices = NoticeLimiter(self.id, sink.noticed, self._log)
         self.properties = self._bag(spec)
 
     # --- Used by the monitor ------------------------------------------------------------------------------------------
@@ -297,7 +302,7 @@ class ResourceHandle:
     def still_busy(self) -> None:
         """Restart the pending timeout."""
         self._busy_count += 1
-        self._sink.progressed(self.id, self._busy_count)
+        self._progress(self._busy_count)
 
     def kill_processes(self, limit_ms: int) -> tuple[int, ...]:
         """Kill the whole process tree and reap it. Returns the pids that could not be killed, normally none."""
@@ -417,16 +422,17 @@ class ResourceHandle:
         return self._pending_timeout_ms
 
     def log_information(self, text: str) -> None:
-        self._sink.logged(self.id, LogLevel.INFORMATION, plain_text(text))
+        self._log(LogLevel.INFORMATION, text)
 
     def log_warning(self, text: str) -> None:
-        self._sink.logged(self.id, LogLevel.WARNING, plain_text(text))
+        self._log(LogLevel.WARNING, text)
 
     def log_error(self, text: str) -> None:
-        self._sink.logged(self.id, LogLevel.ERROR, plain_text(text))
+        self._log(LogLevel.ERROR, text)
 
     def raise_warning(self, key: str, text: str) -> None:
-        self._notices.raise_warning(key, text)
+        if self._notices.raise_warning(key, text):
+            self._change_limit.pace()
 
     def clear_warning(self, key: str) -> None:
         self._notices.clear_warning(key)
@@ -437,10 +443,11 @@ class ResourceHandle:
     def report_progress(self, checkpoint: int) -> None:
         if checkpoint != self._checkpoint:
             self._checkpoint = checkpoint
-            self._sink.progressed(self.id, checkpoint)
+            self._progress(checkpoint)
 
     def failed(self, why: str) -> None:
         self._sink.failed(self.id, self._run, plain_text(why))
+        self._change_limit.pace()
 
     def provider(self, type_name: str) -> ProviderHandle:
         return provider_in(self.spec, type_name)
@@ -454,7 +461,13 @@ class ResourceHandle:
     def tell_copies(
         self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0, read_quorum: int = 0
     ) -> Copies:
-        return self._sink.request_sync_set(self.id, term, nodes, timeline, read_quorum)
+        return self._sink.request_sync_set(
+            self.id,
+            arguments.sendable("term", term, int),
+            None if nodes is None else arguments.sendable("nodes", tuple(nodes), tuple[str, ...]),
+            arguments.sendable("timeline", timeline, int),
+            arguments.sendable("read_quorum", read_quorum, int),
+        )
 
     def tell_standings(
         self, standings: Iterable[ReplicaStatus], *, position: WalPosition | None = None, term: int = 0
@@ -467,23 +480,32 @@ class ResourceHandle:
             )
             for each in standings
         )
-        self._sink.report_replica_status(self.id, tuple(bounded), position, term)
+        self._sink.report_replica_status(
+            self.id,
+            arguments.sendable("standings", tuple(bounded), tuple[ReplicaStatus, ...]),
+            arguments.sendable("position", position, WalPosition | None),
+            arguments.sendable("term", term, int),
+        )
+        self._change_limit.pace()
 
     def local_copy(self, name: str) -> LocalCopy:
-        self.replica_name = name
-        return self._sink.local_copy(name)
+        self.replica_name = arguments.system_text("name", name)
+        return self._sink.local_copy(self.replica_name)
 
     def wait_until(self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
         call = self._pool.current()
         timeout_ms = self.pending_timeout_ms
         limit_ms = timeout_ms if limit_ms is None else limit_ms
+        arguments.check_function("question", question)
+        arguments.check_duration("limit_ms", limit_ms)
+        arguments.check_duration("every_ms", every_ms)
         if call is not None and call.kind not in _PENDING:
             # Progress does not extend this call's timeout. Give up early enough to report what was missing.
             limit_ms = min(limit_ms, call.timeout_ms * 3 // 4)
         return poll_until_true(
             question,
             limit_ms=limit_ms,
-            every_ms=every_ms,
+            every_ms=max(every_ms, 0),
             pause=_sleep if call is None else call.pause,
             still_busy=self.still_busy,
             busy_every_ms=timeout_ms // BUSY_PER_TIMEOUT,
@@ -501,7 +523,7 @@ class ResourceHandle:
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
     ) -> ManagedProcess:
-        run_as = RunAs(user=user, group=group, limits=limits or {}, host_name=host_name)
+        run_as = _run_as(user, group, limits, host_name)
         path = self._log_path()
         path.parent.mkdir(mode=0o700, exist_ok=True)
         with open(path, "ab") as log:
@@ -542,7 +564,8 @@ class ResourceHandle:
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
     ) -> FinishedCommand:
-        run_as = RunAs(user=user, group=group, limits=limits or {}, host_name=host_name)
+        arguments.check_duration("limit_ms", limit_ms)
+        run_as = _run_as(user, group, limits, host_name)
         output, theirs = self._outputs.begin()
         try:
             try:
@@ -580,6 +603,7 @@ class ResourceHandle:
             return ""
 
     def stop_processes(self, grace_ms: int) -> None:
+        arguments.check_duration("grace_ms", grace_ms)
         tree = self._tree()
         for process in living(tree):
             pidfd = send_signal(process, signal.SIGTERM)
@@ -596,15 +620,18 @@ class ResourceHandle:
         self.kill_processes(limit_ms=5_000)
 
     def watch_fd(self, fd: int, handler: Callable[[], None]) -> None:
-        self._fds.add(fd)
-        self._sink.watch(self.id, fd, handler)
+        if handler is not None:
+            arguments.check_function("handler", handler)
+        number = self._fds[fd] = arguments.descriptor(fd)
+        self._sink.watch(self.id, number, handler)
+        self._change_limit.pace()
 
     def unwatch_fd(self, fd: int) -> None:
-        if fd in self._fds:
-            self._fds.discard(fd)
-            self._sink.watch(self.id, fd, None)
+        if (number := self._fds.pop(fd, None)) is not None:
+            self._sink.watch(self.id, number, None)
 
     def remember(self, record: Mapping[str, Any]) -> None:
+        record = arguments.undo_record(record)
         with self._gate.lock:
             if not self._may_start():
                 raise ClusterError(
@@ -618,7 +645,23 @@ class ResourceHandle:
     # --- Helpers ------------------------------------------------------------------------------------------------------
 
     def _bag(self, spec: ResourceSpec) -> PropertyBag:
-        return PropertyBag(spec.private, lambda name, value: self._sink.property_changed(self.id, name, value))
+        return PropertyBag(spec.private, self._property_changed)
+
+    def _property_changed(self, name: str, value: PropertyValue | None) -> None:
+        self._sink.property_changed(self.id, name, value)
+        self._change_limit.pace()
+
+    def _log(self, level: LogLevel, text: str) -> None:
+        if not self._log_limit.allows():
+            self._dropped_lines += 1
+            return
+        dropped, self._dropped_lines = self._dropped_lines, 0
+        note = f" ({dropped} earlier lines were dropped because the resource logs too fast)" if dropped else ""
+        self._sink.logged(self.id, level, plain_text(text) + note)
+
+    def _progress(self, checkpoint: int) -> None:
+        if self._progress_limit.allows():
+            self._sink.progressed(self.id, plain_text(checkpoint))
 
     def _may_start(self) -> bool:
         """Return whether the calling thread may start something. The caller must hold the start gate's lock."""
@@ -638,8 +681,8 @@ class ResourceHandle:
         process = self._spawner.spawn(
             SpawnRequest(
                 resource=self.id,
-                argv=[str(word) for word in words],
-                directory=directory,
+                argv=[arguments.system_text("each argument of a command", str(word)) for word in words],
+                directory=arguments.system_text("folder", directory),
                 environment=self._environment(environment, run_as),
                 output=output,
                 run_as=run_as,
@@ -663,7 +706,7 @@ class ResourceHandle:
                 self._processes.pop(process.pid, None)
 
     def _environment(self, more: Mapping[str, str] | None, run_as: RunAs) -> dict[str, str]:
-        environment = {**run_as.environment(), **(more or {})}
+        environment = {**run_as.environment(), **arguments.environment(more or {})}
         environment[RESOURCE_MARKER] = self.id
         environment[RUN_MARKER] = str(self._run_dir)
         environment["CLUSSVC_NODE"] = self.spec.node_name
@@ -686,6 +729,13 @@ class ResourceHandle:
 
     def _log_path(self) -> Path:
         return self._run_dir / "log" / f"{quote(self.id, safe='')}.log"
+
+
+def _run_as(user: str | int, group: str | int, limits: Mapping[str, int | str] | None, host_name: str) -> RunAs:
+    if limits and not hasattr(limits, "items"):
+        raise arguments.wrong("limits", limits, "a dict")
+    host_name = arguments.system_text("host_name", host_name or "")
+    return RunAs(user=user, group=group, limits=limits or {}, host_name=host_name)
 
 
 def _is_stopping(call: Call | None) -> bool:

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import threading
 import time
-import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from apscheduler.triggers.interval import IntervalTrigger
+
+from clussvc.resources.monitor.isolation.threads import surviving
 
 
 @dataclass(slots=True, kw_only=True)
@@ -63,10 +64,8 @@ class IntervalScheduler:
     def _run(self) -> None:
         while due := self._wait_for_due_jobs():
             for job in due:
-                try:
+                with surviving():
                     job.work()
-                except Exception:  # noqa: BLE001 -- one failing job must not stop all health checks
-                    traceback.print_exc()
 
     def _wait_for_due_jobs(self) -> list[_Job]:
         """Wait until jobs are due, reschedule them and return them. Returns an empty list after ``stop``."""

@@ -47,30 +47,33 @@ class NoticeLimiter:
         with self._lock:
             self._raised.clear()
 
-    def raise_warning(self, key: str, text: str) -> None:
-        """Report a warning unless it is known already."""
+    def raise_warning(self, key: str, text: str) -> bool:
+        """Report a warning unless it is known already. Returns whether it was reported."""
         key, text, now_ms = _key(key), _line(text) or _key(key), self._clock()
         with self._lock:
             known = self._raised.get(key)
             if known is None and len(self._raised) >= WARNINGS_MAX:
-                return
+                return False
             # Only an administrator's change rewords a pending restart, and nothing would repeat the report later.
             pause_ms = 0 if key == RESTART_PENDING_KEY else REWORD_PAUSE_MS
             if known is not None and (known[0] == text or now_ms < known[1] + pause_ms):
-                return
+                return False
             self._raised[key] = text, now_ms
             self._log(LogLevel.WARNING, text)
             self._report(WarningChanged(resource=self._resource, key=key, text=text))
+        return True
 
     def clear_warning(self, key: str) -> None:
         """Withdraw a warning if it is raised."""
+        key = _key(key)  # This may run a script's code, and the main loop needs the lock.
         with self._lock:
-            if self._raised.pop(_key(key), None) is not None:
-                self._report(WarningChanged(resource=self._resource, key=_key(key), text=""))
+            if self._raised.pop(key, None) is not None:
+                self._report(WarningChanged(resource=self._resource, key=key, text=""))
 
     def report_event(self, text: str, *, error: bool) -> None:
         """Log the text, and report it for the event history unless the rate limit is exceeded."""
-        self._log(LogLevel.ERROR if error else LogLevel.WARNING, plain_text(text))
+        text = plain_text(text)
+        self._log(LogLevel.ERROR if error else LogLevel.WARNING, text)
         now_ms = self._clock()
         with self._lock:
             if len(self._events_ms) < EVENTS_PER_PERIOD or now_ms >= self._events_ms[0] + PERIOD_MS:

@@ -9,20 +9,21 @@ is still running.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, Generic, TypeVar, get_args
 
 import msgspec
 
 from clussvc.framing import FrameSplitter, FrameTooLongError, frame
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
+from clussvc.model.monitor_messages import MonitorCommand, MonitorReport, OpenResource
 from clussvc.model.tags import tag_of, tagged
 
 FRAME_BYTES_MAX: Final = 5 << 18
-"""Maximum frame size. Checkpoints take up to 683 KiB of it; private properties are limited to far less than
-the rest.
-"""
+"""Maximum frame size. Checkpoints take up to 683 KiB of it."""
+
+OVERSIZED: Final = ""
+"""The only private property of a resource whose settings do not fit into a frame. Its value is the error message."""
 
 HUNG_STATUS: Final = 75
 """Exit status of a monitor that exited to stop a hung online call during a terminate-all."""
@@ -65,11 +66,18 @@ class MessageCodec(Generic[_T]):
         tag = tag_of(type(message))
         assert tag in self._decoders, f"{tag} does not belong to this side of the protocol"
         body = self._encoder.encode((tag, message))
+        if len(body) > FRAME_BYTES_MAX and isinstance(message, OpenResource):
+            # An error would end the service, on each node that is given the group.
+            problem = (
+                f"its properties and checkpoints take {len(body)} bytes, and at most {FRAME_BYTES_MAX} are allowed:"
+                " shorten its private properties"
+            )
+            spec = replace(message.spec, private={OVERSIZED: problem}, checkpoints=(), providers=())
+            body = self._encoder.encode((tag, replace(message, spec=spec)))
         if len(body) > FRAME_BYTES_MAX:
             raise ClusterError(
                 "message-too-large",
-                f"a {tag} for the resource monitor takes {len(body)} bytes; at most {FRAME_BYTES_MAX} are allowed:"
-                " shorten the private properties",
+                f"a {tag} for the resource monitor takes {len(body)} bytes; at most {FRAME_BYTES_MAX} are allowed",
             )
         return frame(body)
 

@@ -146,6 +146,8 @@ class ResourceSlot:
     """
     want_expect: int | None = None
     """The start permit for an ``expect`` call that is still pending."""
+    oversized: str = ""
+    """Why the service could not send the current properties, without which the resource must not start."""
     ignored_failure: str = ""
     """The latest failure that was ignored in maintenance mode."""
     suspension_obstacle: str = "it has not come online"

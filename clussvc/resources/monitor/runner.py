@@ -85,6 +85,7 @@ from clussvc.resources.monitor.failsafe.terminator import Terminator
 from clussvc.resources.monitor.failsafe.undo_log import UndoLog
 from clussvc.resources.monitor.fd_watcher import FdWatcher
 from clussvc.resources.monitor.handle import HandleSink, ResourceHandle
+from clussvc.resources.monitor.isolation import threads
 from clussvc.resources.monitor.local_replica import RunningReplica
 from clussvc.resources.monitor.main_loop import MainLoop
 from clussvc.resources.monitor.poll_schedule import PollSchedule
@@ -217,6 +218,7 @@ class ResourceMonitor(HandleSink):
 
     def run(self) -> int:
         """Serve until the service is gone and everything is terminated. Returns 0 if nothing was left running."""
+        threads.supervise(lambda owner, text: self._loop.post(lambda: self._handle_thread_death(owner, text)))
         become_subreaper()
         reaper = OrphanReaper(lambda: self._pool.current() is not None or self._spawner.is_current_thread())
         signal.signal(signal.SIGCHLD, lambda *_: self._loop.post(reaper.reap))
@@ -239,6 +241,20 @@ class ResourceMonitor(HandleSink):
             self._states.calls.check_timeouts()
         self._schedule.stop()
         return 3 if self._left else 0
+
+    def _handle_thread_death(self, owner: ResourceId, description: str) -> None:
+        """Crash if a shared thread has died, so that the service replaces the monitor. Otherwise warn about the
+        resource, whose health checks decide whether it has failed.
+        """
+        if owner == threads.MONITOR:
+            # Without a service, only this process can still fence the machine.
+            if not (self._link.gone and self._self_fence is not None):
+                raise RuntimeError(f"the shared {description}")
+        elif (slot := self._states.slots.get(owner)) is not None:
+            if slot.handle.in_run:
+                slot.handle.raise_warning("thread-ended", f"its {description}")
+            else:
+                slot.handle.log_warning(f"its {description}")
 
     def terminate_after_crash(self) -> None:
         """Terminate everything after a bug has broken the main loop. The result cannot be reported."""
@@ -373,7 +389,7 @@ class ResourceMonitor(HandleSink):
     def lease_runs(self) -> bool:
         return self._deadman.lease_runs()
 
-    def progressed(self, resource: ResourceId, checkpoint: int) -> None:
+    def progressed(self, resource: ResourceId, checkpoint: str) -> None:
         call = self._pool.current()
         self._loop.post(lambda: self._states.progressed(resource, checkpoint, call))
 

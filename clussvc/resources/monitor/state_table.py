@@ -85,7 +85,7 @@ class StateTable:
             self._terminated(slot, call, outcome)
         elif call.kind is CallKind.EVENT:
             if isinstance(outcome, Exception):
-                self.log(slot, LogLevel.ERROR, f"an event handler failed: {describe_error(outcome)}")
+                slot.handle.log_error(f"an event handler failed: {describe_error(outcome)}")
         elif call.kind is CallKind.CLOSE:
             # Accept the result of close even after its timeout; calling close again would not help.
             self._closed(slot, outcome)
@@ -382,7 +382,7 @@ class StateTable:
             self.calls.begin(slot, CallKind.EVENT, handler, short_timeout_ms(slot))
         return True
 
-    def progressed(self, resource: ResourceId, checkpoint: int, call: Call | None) -> None:
+    def progressed(self, resource: ResourceId, checkpoint: str, call: Call | None) -> None:
         """Restart the pending timeout after a progress report. ``call`` is the call that reported, if any."""
         slot = self.slots.get(resource)
         if slot is None or not slot.state.pending or slot.call is None or slot.call.timed_out:

@@ -7,9 +7,10 @@ from typing import Final, TypeVar
 
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.errors import describe_error
 
 PERMANENT_ERRORS: Final = frozenset(
-    {"program-not-found", "folder-not-found", "user-not-found", "not-permitted", "bad-command"}
+    {"program-not-found", "folder-not-found", "user-not-found", "not-permitted", "bad-command", "bad-argument"}
 )
 """Error codes for which a retry cannot help."""
 
@@ -42,8 +43,7 @@ def poll_until_true(
         except Exception as error:
             if isinstance(error, ClusterError) and error.code in PERMANENT_ERRORS:
                 raise
-            text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
-            last = f"the last error was: {text}"
+            last = f"the last error was: {describe_error(error)}"
         now_ms = monotonic_ms()
         if now_ms - started_ms + every_ms > limit_ms:
             name = getattr(condition, "__name__", "<lambda>")

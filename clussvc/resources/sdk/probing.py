@@ -17,7 +17,8 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.sdk.property_bag import PropertyBag
+from clussvc.resources.sdk.errors import describe_error
+from clussvc.resources.sdk.property_bag import PropertyBag, plain_text
 from clussvc.resources.sdk.provider import ProviderHandle, provider_in, providers_in
 from clussvc.resources.sdk.run_command import run_command
 from clussvc.resources.types.base import Resource, ResourceType
@@ -136,10 +137,9 @@ def _run_one(probe: ResourceProbe, resource: ProbedResource) -> Activity | None:
     try:
         instance = of_type(cast(Resource, resource))
         result = instance.find_running() if _has_own_probe(of_type) else ResourceType.find_running(instance)
-    except Exception as error:  # noqa: BLE001 -- whatever a type raises is the result of its probe
-        text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
-        return Activity(text=text[:TEXT_MAX], evidence=Evidence.UNKNOWN)
-    if not result or isinstance(result, Activity):
-        return result or None
-    replaceable = of_type.service_runs is not ResourceType.service_runs
-    return Activity(text=str(result)[:TEXT_MAX], replaceable=replaceable)
+        if not result or isinstance(result, Activity):
+            return result or None
+        replaceable = of_type.service_runs is not ResourceType.service_runs
+        return Activity(text=plain_text(result)[:TEXT_MAX], replaceable=replaceable)
+    except BaseException as error:  # noqa: BLE001 -- whatever a type raises is the result of its probe
+        return Activity(text=describe_error(error)[:TEXT_MAX], evidence=Evidence.UNKNOWN)

@@ -12,6 +12,8 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.settings import PROPERTY_BYTES_MAX
 
 PROPERTIES_MAX: Final = 256
+TOTAL_BYTES_MAX: Final = 1_280_000
+"""Size limit of all properties of a resource, which the service sends to the monitor in one message."""
 UNCONFIRMED_MAX: Final = 16
 """Maximum number of changes of one property that the cluster has not confirmed yet."""
 TEXT_MAX: Final = 4_096
@@ -36,7 +38,7 @@ class PropertyView:
     def get(self, name: str, default: PropertyValue | None = None) -> PropertyValue | None:
         """Return the value, or ``default`` if there is none."""
         known = self._names.get(name.casefold())
-        return default if known is None else self._values[known]
+        return default if known is None else self._values.get(known, default)
 
 
 class PropertyBag(PropertyView):
@@ -62,7 +64,7 @@ class PropertyBag(PropertyView):
         """Record the cluster's current values, which confirm those that the resource has set."""
         self._latest.append(values)
         theirs = {name.casefold(): value for name, value in values.items()}
-        for folded, unconfirmed in self._unconfirmed.items():
+        for folded, unconfirmed in self._unconfirmed.copy().items():  # The resource may be adding to it.
             value = theirs.get(folded)
             while value in unconfirmed and unconfirmed.popleft() != value:
                 pass
@@ -139,10 +141,16 @@ class PropertyBag(PropertyView):
 
     def __setitem__(self, name: str, value: PropertyValue) -> None:
         value = _checked_value(name, value)
-        if not 0 < len(name) <= NAME_LENGTH_MAX or not name.isprintable():
+        if not isinstance(name, str) or not 0 < len(name) <= NAME_LENGTH_MAX or not name.isprintable():
             raise ClusterError("bad-property", f"{plain_text(name)!r} cannot be the name of a property")
         if name not in self and len(self._values) >= PROPERTIES_MAX:
             raise ClusterError("too-many-properties", f"a resource has at most {PROPERTIES_MAX} private properties")
+        name = _exact(name)
+        growth = _size(value) - _size(self.get(name) or "")
+        if growth > 0 and growth + sum(map(_size, tuple(self._values.values()))) > TOTAL_BYTES_MAX:
+            raise ClusterError(
+                "property-too-long", f"property {name} does not fit: all together may take {TOTAL_BYTES_MAX} bytes"
+            )
         known = self._names.setdefault(name.casefold(), name)
         if self._values.get(known) != value:
             self._values[known] = value
@@ -159,6 +167,16 @@ def plain_text(text: object) -> str:
     return str(text)[:TEXT_MAX].encode("utf-8", "backslashreplace").decode()
 
 
+def _exact(text: str) -> str:
+    """Convert an instance of a subclass of str, which cannot be encoded, to a plain string."""
+    return str.__str__(text)
+
+
+def _size(value: PropertyValue) -> int:
+    texts = value if isinstance(value, tuple) else (str(value),)
+    return sum(len(text.encode()) + 1 for text in texts)
+
+
 def _checked_value(name: str, value: Any) -> PropertyValue:
     """Validate a value. Scripts are not type-checked, so this is done at run time."""
     if isinstance(value, int):
@@ -170,7 +188,7 @@ def _checked_value(name: str, value: Any) -> PropertyValue:
     texts = value if isinstance(value, tuple) else (value,)
     if all(isinstance(item, str) for item in texts):
         try:
-            size = sum(len(item.encode("utf-8")) + 1 for item in texts)
+            size = _size(texts)
         except UnicodeEncodeError as error:
             raise ClusterError("bad-property", f"property {name} contains invalid text: {error.reason}") from error
         if size > PROPERTY_BYTES_MAX:
@@ -178,7 +196,7 @@ def _checked_value(name: str, value: Any) -> PropertyValue:
                 "property-too-long",
                 f"property {name} would take {size} bytes; at most {PROPERTY_BYTES_MAX} are allowed",
             )
-        return tuple(texts) if isinstance(value, tuple) else str(value)
+        return tuple(map(_exact, texts)) if isinstance(value, tuple) else _exact(str(value))
     raise ClusterError(
         "bad-property", f"property {name} cannot be {value!r}: use a number, a string or a list of strings"
     )

@@ -13,6 +13,8 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.errors import describe_error
+from clussvc.resources.sdk.property_bag import plain_text
 from clussvc.resources.types.base import ResourceType, declares_suspension, suspension_obstacle_of
 from clussvc.resources.types.signatures import VALUES, has_parameters
 
@@ -49,9 +51,16 @@ def call_ready(of_type: type[ResourceType], values: Values, limit_ms: int = VALI
     )
     found: list[str] = []
     if has_parameters(of_type.fingerprint, VALUES):
-        fault = _call_with_timeout("fingerprint", lambda: found.append(of_type.fingerprint(values)), limit_ms)
+        fault = _call_with_timeout(
+            "fingerprint", lambda: found.append(plain_text(of_type.fingerprint(values))), limit_ms
+        )
         problems += tuple(each for each in fault if each not in problems)
     return Readiness(problems=problems, fingerprint=found[0] if found else "")
+
+
+def code_of(type_name: str, values: Values) -> tuple[str, str]:
+    """Identify the code that checks a resource. If it hangs, it is not called for further resources."""
+    return type_name, str(values.get("ScriptFilepath", ""))
 
 
 def timeouts_among(problems: Iterable[str], limit_ms: int) -> tuple[str, ...]:
@@ -81,7 +90,7 @@ def as_problems(answer: object) -> tuple[str, ...]:
     if answer is False:
         return ("the check returned False without a reason",)
     items = [answer] if isinstance(answer, str) or not isinstance(answer, Iterable) else list(answer)
-    return tuple(str(each)[:PROBLEM_LENGTH_MAX] for each in items[:PROBLEMS_MAX] if each)
+    return tuple(plain_text(each)[:PROBLEM_LENGTH_MAX] for each in items[:PROBLEMS_MAX] if each)
 
 
 def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int) -> tuple[str, ...]:
@@ -91,9 +100,9 @@ def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int)
         try:
             answers.append(as_problems(question()))
         except ClusterError as error:
-            answers.append((error.message,))
-        except Exception as error:  # noqa: BLE001 -- whatever it raises is its answer
-            answers.append((f"{type(error).__name__}: {error}"[:PROBLEM_LENGTH_MAX],))
+            answers.append((describe_error(error),))
+        except BaseException as error:  # noqa: BLE001 -- whatever it raises is its answer
+            answers.append((describe_error(error)[:PROBLEM_LENGTH_MAX],))
 
     thread = threading.Thread(target=work, name=name, daemon=True)
     thread.start()

@@ -24,7 +24,7 @@ from clussvc.model.resources.config_check import INTERFACE_PROPERTIES
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
-from clussvc.resources.sdk.validation import suspension_summary
+from clussvc.resources.sdk.validation import code_of, suspension_summary
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, built_in_declarations
 from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, has_checker
@@ -32,7 +32,7 @@ from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, h
 REPLY_TIMEOUT_S: Final = 10.0
 """Timeout of one request, which covers starting the interpreter, importing a package and running a check."""
 READY_TIMEOUT_S: Final = 2.0
-"""Timeout of a type's readiness check. A type that exceeds it is not called for its remaining resources."""
+"""Timeout of a type's readiness check. A type or script that exceeds it is not called for its other resources."""
 CLOUD_READY_TIMEOUT_S: Final = 12.0
 """Timeout of the readiness check of an address that a cloud API moves."""
 BATCH_SIZE: Final = 50
@@ -145,7 +145,7 @@ class TypeInspector:
         found: list[Sequence[str]] = []
         for at in range(0, len(questions), BATCH_SIZE):
             some = [[name, codec.to_plain(dict(values))] for name, values in questions[at : at + BATCH_SIZE]]
-            limit_s = REPLY_TIMEOUT_S + timeout_s * len({name for name, _ in some})
+            limit_s = REPLY_TIMEOUT_S + timeout_s * len({code_of(name, values) for name, values in some})
             with self._lock:
                 found += self._request({"ask": "ready", "resources": some, "limit_s": timeout_s}, limit_s)["problems"]
         return found

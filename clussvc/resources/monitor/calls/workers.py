@@ -27,6 +27,9 @@ from clussvc.linux.syscalls import monotonic_ms, raise_in_thread
 from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.calls.active_calls import ActiveCalls
 from clussvc.resources.monitor.calls.throttle import Throttle
+from clussvc.resources.monitor.isolation import threads
+from clussvc.resources.sdk.errors import CallAborted as CallAborted
+from clussvc.resources.sdk.errors import describe_error
 
 IDLE_S: Final = 30.0
 """An idle thread exits after this time."""
@@ -58,10 +61,6 @@ class CallKind(Enum):
     TERMINATE = "terminate"
     CLOSE = "close"
     INTERNAL = "internal work"
-
-
-class CallAborted(BaseException):
-    """Raised inside an aborted call. It is not an Exception, so that entry points do not swallow it."""
 
 
 CallOutcome: TypeAlias = object
@@ -160,7 +159,9 @@ class Call:
         except Exception as error:  # noqa: BLE001 -- whatever an entry point raises is the outcome of its call
             return error
         except SystemExit as error:
-            return RuntimeError(f"it tried to exit the monitor ({error})")
+            return RuntimeError(f"it tried to exit the monitor ({describe_error(error)})")
+        except BaseException as error:  # noqa: BLE001 -- only an Exception counts as a failure
+            return RuntimeError(f"it raised {describe_error(error)}")
         finally:
             with self._lock:
                 self._ident = None
@@ -247,7 +248,9 @@ class CallPool:
             else:
                 fresh = True
         if fresh:
-            threading.Thread(target=self._work, args=(call,), name="worker", daemon=True).start()
+            worker = threading.Thread(target=self._work, args=(call,), name="worker", daemon=True)
+            threads.assign(worker, threads.MONITOR)
+            worker.start()
         else:
             self._queue.put(call)
         return call
@@ -313,11 +316,12 @@ def _protect_thread_starts() -> None:
     """Patch ``Thread.start`` so that no call is aborted while it starts a thread, even in a script or a library.
 
     Until a new thread runs, Python 3.11 knows it under its creator's id. The new thread would receive the exception and
-    die, and the call would wait forever for it to start.
+    die, and the call would wait forever for it to start. The patch also gives each thread its owner.
     """
 
     def start(thread: threading.Thread) -> None:
         call: Call | None = getattr(_here, "call", None)
+        threads.assign(thread, threads.owner_of(threading.current_thread()) if call is None else call.resource)
         if call is None:
             _start_thread(thread)
         else:

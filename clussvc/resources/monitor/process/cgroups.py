@@ -40,6 +40,7 @@ from clussvc.linux.process.send_queues import list_queues, queues_of
 from clussvc.linux.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, ProcessInfo, marker_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
+from clussvc.resources.monitor.isolation.threads import MONITOR, assign, surviving
 from clussvc.resources.monitor.process.escaped_pids import EscapedPids
 from clussvc.resources.monitor.process.tags import ProcessTags
 from clussvc.resources.monitor.suspension.held_sockets import HeldSockets
@@ -137,7 +138,9 @@ class MonitorCgroups:
             return
         self._original, self._base = own, base
         self.freezer_problem = "" if monitor.can_freeze() else NO_FREEZER
-        threading.Thread(target=self._sort_when_wanted, name="sorter", daemon=True).start()
+        sorter = threading.Thread(target=self._sort_when_wanted, name="sorter", daemon=True)
+        assign(sorter, MONITOR)  # A call may be the one to start it.
+        sorter.start()
 
     def leave(self) -> None:
         """Remove all cgroups just before the process exits, when nothing runs any more."""
@@ -308,7 +311,8 @@ class MonitorCgroups:
             self._wanted.wait()
             threading.Event().wait(SORT_AFTER_S)
             self._wanted.clear()
-            self.sort()
+            with surviving():
+                self.sort()
 
     def _read(self) -> list[str]:
         with contextlib.suppress(OSError):

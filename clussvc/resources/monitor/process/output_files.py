@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 from clussvc.linux.syscalls import make_inotify, watch_changes
+from clussvc.resources.monitor.isolation.threads import surviving
 
 BYTES_MAX: Final = 1 << 20
 """A file larger than this is cut to its last KEPT_BYTES."""
@@ -88,7 +89,7 @@ class OutputFiles:
                 self._commands.pop(descriptor).close()
             for descriptor in self._commands:
                 (_truncate if descriptor in self._left else _punch_hole)(descriptor)
-        for path in (self._own, *(Path(entry) for entry in os.scandir(self._directory))):
+        for path in (self._own, *self._directory.glob("*")):
             with contextlib.suppress(OSError):
                 if path.stat().st_size > BYTES_MAX:
                     with open(path, "rb+") as log:
@@ -104,7 +105,8 @@ class OutputFiles:
             if self._watch >= 0:
                 with contextlib.suppress(BlockingIOError):
                     os.read(self._watch, 1 << 16)
-            self.trim()
+            with surviving():
+                self.trim()
             time.sleep(PAUSE_S)
 
 

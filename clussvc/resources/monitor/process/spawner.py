@@ -27,6 +27,7 @@ from clussvc.linux.syscalls import pidfd_open, private_host_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.process.tags import ProcessTags
+from clussvc.resources.sdk.errors import describe_error
 
 
 class ManagedProcess:
@@ -104,7 +105,7 @@ class Spawner:
         self._gate_lock = gate_lock
         self._tags = tags
         self._started = started
-        self._requests: queue.SimpleQueue[tuple[SpawnRequest, _Answer]] = queue.SimpleQueue()
+        self._requests: queue.SimpleQueue[tuple[SpawnRequest, list[str], _Answer]] = queue.SimpleQueue()
         setpriv = shutil.which("setpriv")
         self._setpriv = setpriv
         self._thread = threading.Thread(target=self._work, name="spawner", daemon=True)
@@ -120,7 +121,7 @@ class Spawner:
     def spawn(self, request: SpawnRequest) -> ManagedProcess:
         """Start a process. Raises ClusterError: ``not-permitted``, ``program-not-found``, ``start-failed``."""
         answer: _Answer = queue.SimpleQueue()
-        self._requests.put((request, answer))
+        self._requests.put((request, self._command(request), answer))
         outcome = answer.get()
         if isinstance(outcome, ClusterError):
             raise outcome
@@ -128,15 +129,16 @@ class Spawner:
 
     def _work(self) -> None:
         while True:
-            request, answer = self._requests.get()
+            request, command, answer = self._requests.get()
             try:
-                answer.put(self._spawn(request))
+                answer.put(self._spawn(request, command))
             except ClusterError as error:
                 answer.put(error)
-            except (OSError, ValueError) as error:
-                answer.put(ClusterError("start-failed", f"cannot start {request.argv[0]!r}: {error}"))
+            except BaseException as error:  # noqa: BLE001 -- the end of this thread would kill all its children
+                answer.put(ClusterError("start-failed", f"cannot start {request.argv[0]!r}: {describe_error(error)}"))
 
-    def _spawn(self, request: SpawnRequest) -> ManagedProcess:
+    def _command(self, request: SpawnRequest) -> list[str]:
+        """Return the full command line. This runs in the caller's thread, since looking up a path or user may hang."""
         program = shutil.which(request.argv[0], path=request.environment.get("PATH"))
         if program is None:
             raise ClusterError(
@@ -144,7 +146,9 @@ class Spawner:
             )
         if not os.path.isdir(request.directory):
             raise ClusterError("folder-not-found", f"there is no directory {request.directory!r} on this node")
-        prefix = self._prefix(request.run_as)
+        return [*self._prefix(request.run_as), os.path.abspath(program), *request.argv[1:]]
+
+    def _spawn(self, request: SpawnRequest, command: list[str]) -> ManagedProcess:
         with self._gate_lock, private_host_name(request.run_as.host_name):
             if not request.allowed():
                 raise ClusterError(
@@ -153,7 +157,7 @@ class Spawner:
                 )
             self._tags.tag_thread(request.resource)
             popen = subprocess.Popen(
-                [*prefix, os.path.abspath(program), *request.argv[1:]],
+                command,
                 stdin=subprocess.DEVNULL,
                 stdout=request.output,
                 stderr=subprocess.STDOUT,

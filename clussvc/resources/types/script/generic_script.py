@@ -32,6 +32,7 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.resources.sdk import paths
+from clussvc.resources.sdk.errors import CallAborted
 from clussvc.resources.sdk.validation import as_problems
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Properties, Resource, ResourceType, text_property
@@ -236,7 +237,7 @@ class GenericScript(ResourceType):
             return as_problems(functions["check_config"](values, trial)) if "check_config" in functions else ()
         except ClusterError:
             raise
-        except Exception as error:
+        except BaseException as error:
             reason = explain(error, str(values["ScriptFilepath"]))
             raise ClusterError(CANNOT_CHECK, f"check_config of the script failed: {reason}") from error
 
@@ -258,7 +259,7 @@ class GenericScript(ResourceType):
             return ()
         try:
             return as_problems(functions[name](values))
-        except Exception as error:  # noqa: BLE001 -- it is an answer as well
+        except BaseException as error:  # noqa: BLE001 -- it is an answer as well
             return (explain(error, str(values["ScriptFilepath"])),)
 
     def open(self) -> None:
@@ -439,12 +440,12 @@ class GenericScript(ResourceType):
         self._require_success(name, self._call(name))
 
     def _require_success(self, name: str, result: object) -> None:
-        if result is None or result is True or (result == 0 and result is not False):
-            return
+        with self._running(name):  # The result's own methods are the script's code too.
+            if result is None or result is True or (result == 0 and result is not False):
+                return
+            shown = repr(result)
         hint = ", so return its status" if isinstance(result, RunResult) else ""
-        raise ClusterError(
-            "script-said-no", f"{name} of the script returned {result!r}; success is True, 0 or None{hint}"
-        )
+        raise ClusterError("script-said-no", f"{name} of the script returned {shown}; success is True, 0 or None{hint}")
 
     def _alive(self, name: str) -> bool:
         # Health checks return a truth value, so 0 means not alive. In the other entry points 0 means success.
@@ -476,7 +477,15 @@ class GenericScript(ResourceType):
         function = self._functions.get(name)
         if function is None:
             return None
-        try:
+        with self._running(name):
             return function(self._view, *more)
-        except (Exception, SystemExit) as error:
+
+    @contextlib.contextmanager
+    def _running(self, name: str) -> Iterator[None]:
+        """Convert whatever the script raises to a ClusterError."""
+        try:
+            yield
+        except CallAborted:
+            raise
+        except BaseException as error:
             raise ClusterError("script-failed", f"{name} of the script failed: {explain(error, self._path)}") from error

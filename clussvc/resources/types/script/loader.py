@@ -13,6 +13,7 @@ from types import CodeType
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.errors import CallAborted, describe_error
 from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS, has_parameters
 
 SCRIPT_BYTES_MAX: Final = 1 << 20
@@ -63,7 +64,9 @@ def load_script(path: str) -> Script:
     names: dict[str, Any] = {"__name__": "clussvc_script", "__file__": _current_path(path)}
     try:
         exec(code, names)  # noqa: S102 -- the administrator configured this program, like any other
-    except (Exception, SystemExit) as error:
+    except CallAborted:
+        raise
+    except BaseException as error:
         raise ClusterError("script-failed", f"the script failed while it was loaded: {explain(error, path)}") from error
     functions = {name: names[name] for name in BASIC_ENTRY_POINTS if callable(names.get(name))}
     for name, parameters in OPTIONAL_FUNCTIONS.items():
@@ -125,7 +128,7 @@ def _compile(path: str, text: bytes) -> CodeType:
 
 def explain(error: BaseException, path: str) -> str:
     """Describe an error, with the line of the script in which it was raised."""
-    text = str(error) if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
+    text = describe_error(error) + (f" [{error.code}]" if isinstance(error, ClusterError) else "")
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
     if isinstance(error, SystemExit):
         text += "; a script must return or raise instead of calling exit"

@@ -1,0 +1,22 @@
+"""Exceptions of scripts and types, which may be of any class and may not even be printable."""
+
+from __future__ import annotations
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.property_bag import plain_text
+
+
+class CallAborted(BaseException):
+    """Raised inside an aborted call. It is not an Exception, so that entry points do not swallow it."""
+
+
+def describe_error(error: object) -> str:
+    """Format any exception for a message. A ClusterError is shown without its class name."""
+    if isinstance(error, CallAborted):
+        return "it was aborted"
+    try:
+        return plain_text(error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}")
+    except CallAborted:
+        raise
+    except BaseException:  # noqa: BLE001 -- its __str__ is foreign code too
+        return f"{type(error).__name__}, whose message cannot be printed"
