@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
-from clussvc.membership.fence_levels import disabled_devices, fence_levels
+from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
 from clussvc.membership.fencing import level_name
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
@@ -24,6 +24,8 @@ VALIDATION_TIMEOUT_MS: Final = 10_000
 """Timeout for an agent to validate its parameters."""
 USUAL_POWER_TIMEOUT_S: Final = 20
 """The default of the agents' parameter ``power_timeout``, which the default Timeout of a device matches."""
+USUAL_PAUSES_S: Final = 5
+"""The sum of the parameters ``delay`` and ``power_wait`` that the default Timeout has room for."""
 LOGIN_MARGIN_S: Final = 30
 """The time that a slower agent gets beyond its ``power_timeout``, to start and to log in."""
 TIMEOUT_MS_MAX: Final = 600_000
@@ -144,12 +146,30 @@ def check_verification(known: AgentParameters, device: FenceDevice, verify: bool
 
 
 def slow_timeout_ms(known: AgentParameters, given: Mapping[str, PropertyValue | None]) -> int | None:
-    """Return a Timeout for an agent that waits longer than usual for the power to go off, as cloud agents do."""
-    declared = next((each.default for each in known.help if each.name == "power_timeout"), "")
-    text = str(given.get("power_timeout") or declared)
-    if not (text.isascii() and text.isdecimal() and len(text) < 10) or int(text) <= USUAL_POWER_TIMEOUT_S:
+    """Return a Timeout for an agent whose metadata or parameters let it take longer than usual, as for clouds."""
+    defaults = {each.name: each.default for each in known.help}
+
+    def seconds(name: str) -> int:
+        text = str(given.get(name) or defaults.get(name, ""))
+        return int(text) if text.isascii() and text.isdecimal() and len(text) < 10 else 0
+
+    limit_s = max(known.timeout_s, *map(seconds, ("power_timeout", "shell_timeout", "login_timeout", "timeout")))
+    pauses_s = seconds("delay") + seconds("power_wait")
+    if limit_s <= USUAL_POWER_TIMEOUT_S and pauses_s <= USUAL_PAUSES_S:
         return None
-    return min((int(text) + LOGIN_MARGIN_S) * 1_000, TIMEOUT_MS_MAX)
+    return min((limit_s + pauses_s + LOGIN_MARGIN_S) * 1_000, TIMEOUT_MS_MAX)
+
+
+def agent_notes(config: Config, known: AgentParameters, device: FenceDevice) -> list[str]:
+    """Return a note if the device cannot work, or does not cut the power."""
+    if defect := device_defect(config, device):
+        return [f"Fence device {device.name} cannot be used: {defect}."]
+    if not known.needs_unfencing:
+        return []
+    return [
+        f"Fence device {device.name} does not cut the power, so it stays off after a fence, whatever its Action. "
+        f"{config.node_name(device.node)} switches it on whenever it joins, and must be able to reach it."
+    ]
 
 
 def level_notes(config: Config, device: FenceDevice) -> list[str]:
@@ -214,7 +234,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
             continue
         because = f"fence device {name} powered it off at an administrator's request"
         down = NodeFenced(node=node.id, incarnation=node.incarnation, because=because)
-        return Fenced(node=node.name, level=name, update=down if node.up else Batch(updates=()))
+        return Fenced(node=node.name, level=name, update=down)
     failures += [f"{each.name}: it is disabled (Enabled=0)" for each in disabled_devices(config, node.id)]
     message = (
         f"Node {node.name} could not be fenced: {'; '.join(failures)}. Power it off yourself and confirm that with "
@@ -260,11 +280,13 @@ def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
             f"Node {node.name} is in quarantine for another {left_s} s, because it was lost {len(node.losses)} times "
             f"within {config.quarantine_period_s} s; end it with 'cluster node {node.name} /clearquarantine'"
         )
-    if node.up and node.fence_failure:
+    if node.fence_failure:
         notes.append(
             f"Node {node.name} could not be fenced: {node.fence_failure}; if it is powered off, confirm that with "
             f"'cluster node {node.name} /confirmdown'"
         )
+    elif node.fence_pending:
+        notes.append(f"Node {node.name} will be fenced unless it returns")
     elif (disabled := disabled_devices(config, node.id)) and not fence_levels(config, node.id):
         names = ", ".join(each.name for each in disabled)
         notes.append(f"Node {node.name} cannot be fenced, because of its disabled fence devices: {names}")

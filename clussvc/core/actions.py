@@ -12,7 +12,7 @@ from clussvc.global_update.proposals import Propose as Propose
 from clussvc.global_update.proposals import Reply as Reply
 from clussvc.membership.fencing import FenceOrder
 from clussvc.membership.heartbeat_sender import SendHeartbeats as SendHeartbeats
-from clussvc.model.config import Config
+from clussvc.model.config import Config, FenceDevice
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
@@ -181,6 +181,13 @@ class FenceSelf:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class UnfenceSelf:
+    """Switch on those of this node's own devices that need unfencing. The result arrives as UnfenceFinished."""
+
+    devices: tuple[FenceDevice, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class FenceNode:
     """Power off another node through its fence devices. The result arrives as FenceFinished with the same ticket."""
 
@@ -220,5 +227,6 @@ Action = (
     | LogRecord
     | FenceSelf
     | FenceNode
+    | UnfenceSelf
     | StopService
 )

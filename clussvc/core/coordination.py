@@ -13,7 +13,7 @@ from clussvc.core.events import FenceFinished
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.updates import Batch, CreateCluster, FencingFailed, NodeFenced
+from clussvc.global_update.updates import Batch, CreateCluster, Update
 from clussvc.groups.planning.coordinator import Coordination, coordinate
 from clussvc.groups.planning.failback_delay import UptimeTracker
 from clussvc.groups.planning.failover_delay import DownTimers, fencing_delay_ms
@@ -22,7 +22,7 @@ from clussvc.groups.planning.replanning import ReplanTrigger
 from clussvc.groups.planning.start_timeout import StartTimeouts
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import is_fenced_when_lost
-from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down
+from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, still_fenced_nodes
 from clussvc.membership.rate_limit import RateLimiter
 from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
@@ -77,6 +77,10 @@ class CoordinatorRole:
         """Record the result of a fence order."""
         self._fencing.record_result(event.ticket, off=event.off, detail=event.detail, now_ms=self._context.now_ms)
 
+    def committed(self, update: Update) -> None:
+        """Take note of an update that the log has accepted."""
+        self._fencing.committed(update)
+
     def step(self, until_ms: int) -> None:
         """Do the coordinator's work if this node is the leader. Other nodes only watch and may fence the leader.
 
@@ -90,7 +94,7 @@ class CoordinatorRole:
             # Winning a quorum disk takes a disk lease, which already gives the other nodes time to return.
             self._stall_grace.observe(until_ms, context.timing, context.now_ms)
         if config is None or until_ms <= context.now_ms:
-            self._fencing.reset()
+            self._fencing.quorum_lost(context.now_ms)
             return
         fenced = self._fence_nodes(config)
         if not context.leader.here:
@@ -107,13 +111,15 @@ class CoordinatorRole:
             wait_ms = decided.next_wall_ms - context.wall_ms if decided.next_wall_ms is not None else None
             self._replanning.planned(config, wait_ms=wait_ms, now_ms=context.now_ms)
         if decided.updates:
-            context.propose("coordination", Batch(updates=decided.updates))
+            marked = self._fencing.with_pending_fences(config, context.table, decided.updates, context.now_ms)
+            context.propose("coordination", Batch(updates=marked))
         self._change_log_members(decided)
 
-    def _decide(self, config: Config, fenced: list[NodeFenced | FencingFailed]) -> Coordination:
+    def _decide(self, config: Config, fenced: list[Update]) -> Coordination:
         context, quorum, now_ms = self._context, self._quorum, self._context.now_ms
         blocked = self._fencing.blocked_nodes(config, context.table, now_ms)
-        unavailable = {**self._health.unhealthy_nodes(config), **blocked}
+        cut_off = still_fenced_nodes(config, context.table, now_ms)
+        unavailable = {**cut_off, **self._health.unhealthy_nodes(config), **blocked}
         request = context.admission.open_request
         return coordinate(
             config,
@@ -163,7 +169,7 @@ class CoordinatorRole:
             if self._rate_limit.allow(change, self._context.now_ms, pause_ms=pause_ms):
                 self._context.actions.append(change)
 
-    def _fence_nodes(self, config: Config) -> list[NodeFenced | FencingFailed]:
+    def _fence_nodes(self, config: Config) -> list[Update]:
         """Start the fence orders that are due, and return the updates that record the results of earlier ones."""
         context = self._context
         if (fenced := self._tie_breaker.fenced(config)) is not None:

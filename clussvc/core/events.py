@@ -151,6 +151,13 @@ class CommandArrived:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class UnfenceFinished:
+    """Result of UnfenceSelf. ``failure`` is empty if it succeeded."""
+
+    failure: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class FenceFinished:
     """Result of a fence order. ``off`` is true if the node was powered off after the order was given."""
 
@@ -213,6 +220,7 @@ Event = (
     | ResourcesReported
     | CommandArrived
     | FenceFinished
+    | UnfenceFinished
     | InterfacesChanged
     | HealthProbed
     | PeerMoved

@@ -9,6 +9,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ``context``       shared state and the queue of actions
 ``quorum``        the quorum lease, the quorum disk and the witness
 ``tie_fencing``   fencing as the tie-breaker of two nodes
+``unfencing``     reconnecting this node through its fabric fence devices
 ``peers``         peer addresses, networks and interface reports
 ``resources``     resource monitors, their reports and the owned groups
 ``health``        node health and link diagnosis
@@ -62,6 +63,7 @@ from clussvc.core.events import (
     SlowDisksChanged,
     StopRequested,
     Tick,
+    UnfenceFinished,
     WitnessChecked,
 )
 from clussvc.core.health import HealthSupervisor
@@ -73,6 +75,7 @@ from clussvc.core.resources import STATE_REPORT, LocalResources
 from clussvc.core.shutdown import StopSequence
 from clussvc.core.tie_fencing import TieFencing
 from clussvc.core.timing import TimingMonitor
+from clussvc.core.unfencing import Unfencing
 from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
 from clussvc.global_update.updates import CreateCluster
@@ -156,6 +159,7 @@ class NodeCore:
         self._coordinator = CoordinatorRole(
             context, self._quorum, self._health, self._heartbeats, self._tie.breaker, found
         )
+        self._unfencing = Unfencing(context, self._resources)
         self._checks = CommandChecks(context, self._health, self._heartbeats)
         self._stop = StopSequence(context, self._quorum, self._resources)
         self._outages = OutageTracker(context, outage)
@@ -300,6 +304,7 @@ class NodeCore:
             outage_ms=now_ms - outage.began_ms if outage else None,
             outage_because=outage.because if outage else "",
             unreported=self._unreported_states(),
+            unfence_failure=self._unfencing.failure,
             tie=self._tie.breaker.describe(now_ms),
             note=self._describe_phase(),
         )
@@ -346,6 +351,8 @@ class NodeCore:
         )
         if reason := unsupported_reason(config) or unsettled or self._health.diagnosis.summary():
             return reason
+        if resources.held_back:
+            return "it has not been unfenced yet"
         # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
         if groups is None or not resources.monitors.clean or not context.proposals.idle or resources.report_due:
             return "it has operations in progress"
@@ -406,6 +413,8 @@ class NodeCore:
             case FenceFinished():
                 self._coordinator.fence_finished(event)
                 self._tie.fence_finished(event)
+            case UnfenceFinished():
+                self._unfencing.finished(event)
             case InterfacesChanged():
                 self._network.interfaces_changed(event)
             case HealthProbed():
@@ -464,6 +473,8 @@ class NodeCore:
         if event.index > context.index:
             context.index = event.index
             self._apply_config(event.config)
+            if event.refusal is None:
+                self._coordinator.committed(event.proposal.update)
         self._conclude(context.proposals.answered(event.proposal.request, event.refusal, context.now_ms))
 
     def _installed(self, event: ConfigInstalled | QuorumChangeReceived) -> None:
@@ -607,6 +618,7 @@ class NodeCore:
             and context.admission.is_granted(member, context.boot)
         ):
             self._enter_membership(member.incarnation)
+            self._unfencing.admitted(context.config)
 
     def _enter_membership(self, incarnation: int) -> None:
         context = self._context
@@ -700,6 +712,7 @@ class NodeCore:
         if member:
             assert context.config is not None
             self._outages.report(context.config)
+            self._unfencing.step(context.config)
             resources.step(context.config)
             network.report_addresses(context.config)
             network.report_interfaces(context.config)

@@ -100,6 +100,8 @@ class LocalResources:
         self._release_at_ms: int | None = None
         """When delayed releases are due."""
         self._gaps_until_ms = dict.fromkeys((STATE_REPORT, RELEASE), 0)
+        self.held_back = False
+        """Whether this incarnation may not start or resume anything yet."""
         self.network_healed = False
         """Whether a peer has become reachable again, and the monitors have yet to be notified."""
         self.update_monitors()
@@ -137,6 +139,13 @@ class LocalResources:
         self.groups.update_config(config)
         self.report_due = True
 
+    def hold_back(self, held_back: bool) -> None:
+        """Forbid or allow starts and resumptions. They may be forbidden only while nothing runs."""
+        if held_back != self.held_back:
+            self.held_back = held_back
+            self.groups.mark_all_dirty()
+            self.suspended.recheck()
+
     def end_incarnation(self, reason: str, *, suspend: bool, stalled_from_ms: int | None) -> None:
         """Drop all groups and have the monitors terminate everything, or with ``suspend``, suspend what they can."""
         context, groups = self._context, self.groups
@@ -169,7 +178,9 @@ class LocalResources:
             context.config,
             now_ms,
             member=context.phase is NodePhase.MEMBER,
-            ready=lambda name, with_lease: monitors.accepts(name, now_ms, with_lease=with_lease),
+            ready=lambda name, with_lease: (
+                not (with_lease and self.held_back) and monitors.accepts(name, now_ms, with_lease=with_lease)
+            ),
         )
         context.actions += [monitors.send_to_suspended(name, command) for name, command in step.commands]
         for group, resources in step.resumed.items():
@@ -394,7 +405,9 @@ class LocalResources:
 
     def _step_groups(self, config: Config) -> None:
         context, groups, monitors, now_ms = self._context, self.groups, self.monitors, self._context.now_ms
-        wanted = groups.step(now_ms, ready=lambda resource: monitors.ready(resource, groups, now_ms))
+        wanted = groups.step(
+            now_ms, ready=lambda resource: not self.held_back and monitors.ready(resource, groups, now_ms)
+        )
         if monitors.start_needed:
             context.actions += monitors.start(now_ms)
         if wanted.migrating:

@@ -9,7 +9,8 @@ The metadata identifies three special kinds of agent:
 
 * Some can only reset (``reboot``) and not power off. That also stops all resources.
 * Some have no ``status``, so their result cannot be verified.
-* Some leave the machine running and cut off its disks or network (*fabric fencing*; their ``on`` is automatic).
+* Some leave the machine running and cut off its disks or network (*fabric fencing*). Their ``on`` is marked
+  ``automatic`` or ``on_target``. It reconnects the machine (*unfencing*), and must wait until the node has rejoined.
 
 Power fencing reaches a machine through its BMC (IPMI, Redfish, iLO, iDRAC), a switched PDU or its hypervisor. Each has
 its own fencing agent, such as ``fence_ipmilan``, which can power off or power cycle the machine.
@@ -17,6 +18,7 @@ its own fencing agent, such as ``fence_ipmilan``, which can power off or power c
 
 from __future__ import annotations
 
+import re
 import time
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Callable, Mapping
@@ -47,6 +49,7 @@ STATUS_PAUSE_S: Final = 0.2
 """Pause between two checks of whether the machine is off yet."""
 OFF: Final = 2
 """The exit status of ``status`` for a machine that is off."""
+_UNFENCING_FLAGS: Final = ("automatic", "on_target")
 _IGNORED: Final = "Ignoring option"
 _INFER_OFF_FROM_SILENCE: Final = ("fence_crosslink", "fence_evacuate")
 """Agents that infer from silence that a machine is off, which their metadata does not reveal."""
@@ -66,7 +69,16 @@ class AgentMetadata:
     """The current name of each deprecated parameter."""
     leaves_running: bool = False
     """Whether the agent only isolates the machine, or infers from silence that it is off."""
+    needs_unfencing: bool = False
+    """Whether the node must run ``on`` for itself when it joins."""
+    timeout_s: int = 0
+    """The longest timeout that the agent declares for a power action or ``status``; 0 if it declares none."""
     help: tuple[ParameterHelp, ...] = field(default=(), compare=False)
+
+    @property
+    def powers_on(self) -> bool:
+        """Whether ``on`` may follow ``off``. An agent that lists no actions is assumed to have the usual ones."""
+        return not self.needs_unfencing and (not self.actions or "on" in self.actions)
 
     @property
     def machine_parameter(self) -> str:
@@ -122,7 +134,8 @@ def _parse_metadata(root: ElementTree.Element, agent: str) -> AgentMetadata:
     former = {was: name for name, each in parameters.items() if (was := each.get("obsoletes", "")) in parameters}
     old = {name for name, each in parameters.items() if each.get("deprecated") == "1"}
     actions = {name: each for each in root.findall("./actions/action") if (name := each.get("name", ""))}
-    cuts_off = "on" in actions and actions["on"].get("automatic") == "1"
+    cuts_off = "on" in actions and any(actions["on"].get(flag) in ("1", "true") for flag in _UNFENCING_FLAGS)
+    timeouts = [actions[name].get("timeout", "") for name in ("off", "on", "reboot", "status") if name in actions]
     return AgentMetadata(
         description=root.get("shortdesc", ""),
         parameters=frozenset(parameters),
@@ -132,8 +145,16 @@ def _parse_metadata(root: ElementTree.Element, agent: str) -> AgentMetadata:
         actions=frozenset(actions),
         former=former,
         help=parameter_help(root),
+        needs_unfencing=cuts_off,
+        timeout_s=max(map(_seconds, timeouts), default=0),
         leaves_running=cuts_off or agent.rpartition("/")[2] in _INFER_OFF_FROM_SILENCE,
     )
+
+
+def _seconds(timeout: str) -> int:
+    """Return an action's timeout, such as ``90``, ``90s`` or ``2min``, in seconds; 0 if it has another form."""
+    match = re.fullmatch(r"([0-9]{1,6})(s|sec|m|min|)", timeout)
+    return int(match[1]) * (60 if match[2].startswith("m") else 1) if match else 0
 
 
 def validate(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> str:
@@ -197,7 +218,7 @@ def switch_on(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
     """Power on a machine. Raises ClusterError like :func:`switch_off`."""
     run = run_agent(agent, {**parameters, "action": "on"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("fence-failed", f"fence agent {agent} could not power the node on again ({run.detail})")
+        raise ClusterError("fence-failed", f"fence agent {agent} could not switch the node on again ({run.detail})")
 
 
 def check_device(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import itertools
+import re
 import shlex
 from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.mirrors import PHYSICAL_DISK
 
 FENCE_TOGETHER: Final = "FenceTogether"
 """A node's private property that names the devices that share an Order on purpose. Fencing itself ignores it."""
@@ -31,6 +33,26 @@ def verified_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...
 def disabled_devices(config: Config, node: NodeId) -> list[FenceDevice]:
     """Return the node's devices that have Enabled=0."""
     return [each for each in config.fence_devices_of(node) if not each.enabled]
+
+
+def device_defect(config: Config, device: FenceDevice) -> str:
+    """Return why a device cannot work although its agent accepts its parameters, or an empty string.
+
+    Such a device is never run. It could report success without blocking anything, or disturb other reservations.
+    """
+    agent = device.agent.rpartition("/")[2]
+    if agent not in ("fence_scsi", "fence_mpath"):
+        return ""
+    given = {name: str(value) for name, value in device.private.items()}
+    # Without "key", fence_scsi asks Corosync for one, and fence_mpath uses "plug", which defaults to the node's name.
+    names = ("key",) if agent == "fence_scsi" else ("key", "plug", "port")
+    key = next((given[name] for name in names if name in given), "")
+    if not re.fullmatch(r"[0-9a-fA-F]{1,16}", key) or not given.get("devices"):
+        return f"{agent} needs the parameters devices and key, a hexadecimal number that is unique to the node"
+    reserves = config.quorum.reservations or any(each.type == PHYSICAL_DISK for each in config.resources.values())
+    if agent == "fence_scsi" and reserves:
+        return "fence_scsi would replace the cluster's own reservations on a Physical Disk or the quorum disk"
+    return ""
 
 
 def is_fenced_when_lost(config: Config, node: NodeId) -> bool:

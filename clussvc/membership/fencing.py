@@ -1,14 +1,15 @@
 """Fencing (STONITH) decisions: which nodes the coordinator powers off, with which devices, and what follows.
 
-A node is fenced when it is *suspected*: either a majority has received nothing from it for a whole lease, so it should
-have stopped its resources, or its own heartbeats show that it cannot stop them. Its devices with the same Order form a
-*level*, such as the two power feeds of one server. Levels are tried in turn, and again after a pause if all fail. When
-every device of a level succeeds, the node is down without waiting for the rest of the silence (rule R1: a group may
-move once its owner is fenced).
+A node is fenced when a majority has received nothing from it for :func:`patience_ms`, or when its own heartbeats show
+that it cannot stop its resources. Its devices with the same Order form a *level*, such as the two power feeds of one
+server. Levels are tried in turn, and again after a pause if all fail, until one succeeds, the node returns, or an
+administrator confirms that it is down. Two coordinators may fence the same node at once, which is harmless.
 
-By default fencing blocks nothing: the node can still be declared down for its silence (rule R3). If the administrator
-makes fencing required, the devices are retried indefinitely, until one succeeds or an administrator confirms that the
-node is down. Two coordinators may fence the same node at once, which is harmless.
+By default fencing blocks nothing: the node is declared down for its silence (rule R3), and its fence stays *pending*.
+If the administrator makes fencing required, the node stays up until it is fenced (rule R1).
+
+From functional level 3 on, a pending fence is in the configuration. Below it, only the coordinator that declared the
+node down knows of it. No status shows it there, so each level is tried only once.
 
 A level with a disabled device is skipped as a whole, because the other devices alone would leave the node powered.
 Disabling devices does not lift required fencing: a node without a usable level then waits for an administrator.
@@ -29,13 +30,29 @@ cannot enter a fence race, and no fence delay is needed. The exception is :mod:`
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
-from clussvc.global_update.updates import FencingFailed, NodeDown, NodeFenced
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.updates import (
+    Batch,
+    CancelFencing,
+    ConfirmNodeDown,
+    FencingFailed,
+    NodeDown,
+    NodeFenced,
+    Update,
+)
+from clussvc.groups.planning.failover_delay import fencing_delay_ms
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import disabled_devices, fence_levels, is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.regroup import RESTART_GRACE_MS, observed_silence_ms, requests_readmission, waiting_ms
+from clussvc.membership.regroup import (
+    RESTART_GRACE_MS,
+    last_will_received,
+    observed_silence_ms,
+    requests_readmission,
+    waiting_ms,
+)
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
@@ -72,6 +89,27 @@ class FenceOrder:
     """Whether the order is to gain quorum. It then needs none, but only a device that cuts the power may be used."""
 
 
+def patience_ms(config: Config, node: NodeId) -> int:
+    """Return how long a node must be unreachable before the coordinator or the tie-breaker may fence it.
+
+    That is FencingDelay, or longer if its lease or the FailoverDelay of all its groups lasts longer.
+    """
+    timing = config.timing
+    lease_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
+    delay_ms = fencing_delay_ms(config, node)
+    return max(config.fencing_delay_s * 1_000, timing.down_after_ms() + delay_ms if delay_ms else lease_ms)
+
+
+def runs_nothing(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
+    """Return whether a node that is down, or is being declared down, has reported that it runs no resources."""
+    heartbeat = table.last(member.id)
+    if heartbeat is None or heartbeat.phase is not NodePhase.ASKING:
+        return last_will_received(table, member)
+    # An old heartbeat may be the request that this very incarnation was admitted for.
+    has_ended = (heartbeat.boot, heartbeat.incarnation) >= (member.boot, member.incarnation)
+    return has_ended or table.unheard_ms(member.id, now_ms) <= config.timing.lease_ms
+
+
 def level_name(devices: Sequence[FenceDevice]) -> str:
     """Return the name of a level for messages, such as ``PDU-A + PDU-B``."""
     return " + ".join(device.name for device in devices)
@@ -82,7 +120,7 @@ class _Attempt:
     """Progress of fencing one incarnation of a node."""
 
     incarnation: int
-    reason: str
+    reason: str = ""
     tried: list[FenceDeviceId] = field(default_factory=list)
     ticket: int | None = None
     """Ticket of the order in progress."""
@@ -95,9 +133,14 @@ class _Attempt:
     """The failure text proposed for the event history."""
     retry_ms: int | None = None
 
+    @property
+    def awaits_result(self) -> bool:
+        """Whether a device is at work, or its success has yet to be recorded."""
+        return self.ticket is not None or self.off_ms is not None
+
 
 class FenceCoordinator:
-    """State of the fencing attempts that this node is running. It is not passed to the next coordinator."""
+    """State of the fencing attempts that this node is running. The next coordinator begins at the first level."""
 
     def __init__(self) -> None:
         self._attempts: dict[NodeId, _Attempt] = {}
@@ -107,18 +150,56 @@ class FenceCoordinator:
         self._in_progress: dict[int, tuple[FenceDevice, int, int]] = {}
         """Orders by ticket: the slowest device, until when its node is not admitted, and the lease length."""
         self._failure_quorum = FailureQuorum(voters=frozenset())
+        self._pending: dict[NodeId, int] = {}
+        """Below functional level 3, the incarnations that this node has declared down and has yet to fence."""
+        self._cancelled: list[CancelFencing] = []
+        self._without_quorum_ms: int | None = None
+        """When this node last had no quorum."""
 
     def reset(self) -> None:
         """Abandon all attempts. Results of outstanding orders are ignored."""
         self._attempts.clear()
         self._releasing.clear()
 
+    def quorum_lost(self, now_ms: int) -> None:
+        """Abandon all attempts, and restart FencingDelay: after an outage of all links, nodes return one by one."""
+        self.reset()
+        self._without_quorum_ms = now_ms
+
+    def with_pending_fences(
+        self, config: Config, table: HeartbeatTable, updates: Sequence[Update], now_ms: int
+    ) -> tuple[Update, ...]:
+        """Return the coordinator's updates, with a pending fence for each node that goes down and may run resources."""
+        result = list(updates)
+        for position, update in enumerate(updates):
+            if not isinstance(update, NodeDown) or not fence_levels(config, update.node):
+                continue
+            if runs_nothing(config, table, config.nodes[update.node], now_ms):
+                continue
+            marked = replace(update, fence=True)
+            if allowed_at_level(config, marked):
+                result[position] = marked
+            else:
+                self._pending[update.node] = update.incarnation
+        return tuple(result)
+
+    def committed(self, update: Update) -> None:
+        """Forget a pending fence that is not in the configuration, if this log entry makes it unnecessary."""
+        match update:
+            case Batch() if self._pending:
+                for part in update.updates:
+                    self.committed(part)
+            case NodeFenced() | ConfirmNodeDown() | NodeDown(stopped=True):
+                self._pending.pop(update.node, None)
+
     def is_idle(self, config: Config, table: HeartbeatTable, *, node: NodeId, leads: bool, now_ms: int) -> bool:
         """Return True only if :meth:`step` has nothing to do. Silence matters only if this node ``leads``."""
-        if self._attempts or self._releasing:
+        if self._attempts or self._releasing or self._pending:
             return False
         suspects = table.suspects(config.timing.lease_ms, now_ms) if leads else ()
         for member in config.nodes.values():
+            if leads and member.fence_pending:
+                return False
             if member.up and member.id != node:
                 heartbeat = table.last(member.id)
                 if heartbeat is None or heartbeat.phase is not NodePhase.MEMBER or member.id in suspects:
@@ -139,19 +220,28 @@ class FenceCoordinator:
         if not config.fence_devices:
             self.reset()
             return []
-        for fenced in [known for known in self._attempts if not self._is_current(config, known)]:
-            del self._attempts[fenced]
-        self._failure_quorum = failure_quorum
+        leads = node == coordinator
+        targets = self._targets(config, node, coordinator)
+        self._forget_obsolete(config, targets, leads=leads)
+        self._failure_quorum, self._cancelled = failure_quorum, []
         orders = []
-        for member in _fence_targets(config, node, coordinator):
+        for member in targets.values():
             self._track_releasing(member, table, now_ms)
             attempt = self._attempts.get(member.id)
-            if attempt is None:
-                reason = self._fence_reason(config, table, member, now_ms, silence=node == coordinator)
-                if not reason or not is_fenced_when_lost(config, member.id):
+            reason = self._fence_reason(config, table, member, now_ms, silence=leads)
+            if attempt is not None:
+                self._verify(table, member, attempt)
+                if attempt.awaits_result:
                     continue
-                attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, reason=reason)
-            order = self._next_order(config, table, member, attempt, now_ms)
+            if not member.up and runs_nothing(config, table, member, now_ms):
+                self._cancel(member)
+                continue
+            if not reason or not is_fenced_when_lost(config, member.id):
+                self._attempts.pop(member.id, None)
+                continue
+            attempt = self._attempts.setdefault(member.id, _Attempt(incarnation=member.incarnation))
+            attempt.reason = reason
+            order = self._next_order(config, member, attempt, now_ms)
             if order is not None:
                 orders.append(order)
         return orders
@@ -185,9 +275,9 @@ class FenceCoordinator:
             and (not member.up or requests_readmission(config, table, member, now_ms))
         }
 
-    def updates(self, config: Config, table: HeartbeatTable, now_ms: int) -> list[NodeFenced | FencingFailed]:
+    def updates(self, config: Config, table: HeartbeatTable, now_ms: int) -> list[Update]:
         """Return the updates to propose. They are returned until the configuration reflects them."""
-        found: list[NodeFenced | FencingFailed] = []
+        found: list[Update] = [*self._cancelled]
         for node, attempt in self._attempts.items():
             member = config.nodes.get(node)
             if member is None:
@@ -195,7 +285,7 @@ class FenceCoordinator:
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
                 because = f"fence device {attempt.device} powered it off because {attempt.reason}"
                 found.append(NodeFenced(node=node, incarnation=attempt.incarnation, because=because))
-            if attempt.reported_failure and attempt.reported_failure != member.fence_failure:
+            elif attempt.reported_failure not in ("", member.fence_failure) and (member.up or member.fence_pending):
                 found.append(
                     FencingFailed(node=node, incarnation=attempt.incarnation, because=attempt.reported_failure)
                 )
@@ -203,10 +293,39 @@ class FenceCoordinator:
 
     # --- helpers ------------------------------------------------------------------------------------------------------
 
-    def _is_current(self, config: Config, node: NodeId) -> bool:
-        """Return whether the attempt against a node still targets the incarnation that is up."""
-        member = config.nodes.get(node)
-        return member is not None and member.up and member.incarnation == self._attempts[node].incarnation
+    def _may_run(self, member: Node) -> bool:
+        """Return whether a node is up, or its fence is pending."""
+        return member.up or member.fence_pending or self._pending.get(member.id) == member.incarnation
+
+    def _targets(self, config: Config, node: NodeId, coordinator: NodeId | None) -> dict[NodeId, Node]:
+        """Return the nodes that ``node`` may fence.
+
+        The coordinator may fence all others. The first other member may fence the coordinator.
+        """
+        if node == coordinator:
+            return {key: member for key, member in config.nodes.items() if key != node and self._may_run(member)}
+        up = [member for member in config.nodes.values() if member.up]
+        first = min((member.id for member in up if member.id != coordinator), default=None)
+        return {member.id: member for member in up if member.id == coordinator and node == first}
+
+    def _forget_obsolete(self, config: Config, targets: Mapping[NodeId, Node], *, leads: bool) -> None:
+        """Drop the state for incarnations that need no fence, or that another node is now responsible for."""
+        for node, incarnation in list(self._pending.items()):
+            if not (leads and node in targets and targets[node].incarnation == incarnation):
+                del self._pending[node]
+        for node, attempt in list(self._attempts.items()):
+            member = config.nodes.get(node)
+            is_current = member is not None and self._may_run(member) and member.incarnation == attempt.incarnation
+            if not is_current or not (node in targets or attempt.awaits_result):
+                del self._attempts[node]
+        for node in self._releasing.keys() - targets.keys():
+            del self._releasing[node]
+
+    def _cancel(self, member: Node) -> None:
+        self._attempts.pop(member.id, None)
+        self._pending.pop(member.id, None)
+        if member.fence_pending:
+            self._cancelled.append(CancelFencing(node=member.id, incarnation=member.incarnation))
 
     def _track_releasing(self, member: Node, table: HeartbeatTable, now_ms: int) -> None:
         heartbeat = table.last(member.id)
@@ -217,14 +336,13 @@ class FenceCoordinator:
         if self._releasing.get(member.id, (None, 0))[0] != run:
             self._releasing[member.id] = run, now_ms
 
-    def _fence_reason(
-        self, config: Config, table: HeartbeatTable, member: Node, now_ms: int, *, silence: bool = True
-    ) -> str:
+    def _fence_reason(self, config: Config, table: HeartbeatTable, member: Node, now_ms: int, *, silence: bool) -> str:
         """Return why the node should be fenced, or an empty string. ``silence`` allows silence as a reason."""
         timing = config.timing
-        limit_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
+        if self._without_quorum_ms is not None and now_ms - self._without_quorum_ms < config.fencing_delay_s * 1_000:
+            silence = False
         silence_ms = observed_silence_ms(config, table, member, self._failure_quorum, now_ms) if silence else 0
-        if silence_ms >= limit_ms:
+        if silence_ms > timing.lease_ms and silence_ms >= patience_ms(config, member.id):
             who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
             return f"{who} had received no heartbeat from it for {silence_ms} ms"
         silent_ms = table.silent_ms(member.id, now_ms)
@@ -235,30 +353,25 @@ class FenceCoordinator:
             if stuck_ms > timing.release_budget_ms + RELEASE_GRACE_MS:
                 return f"it had not terminated its resources after {stuck_ms} ms"
         waits_ms = waiting_ms(table, member, now_ms)
-        if waits_ms >= RESTART_GRACE_MS:
+        if waits_ms >= RESTART_GRACE_MS and not runs_nothing(config, table, member, now_ms):
             return f"its service had not cleaned up {waits_ms} ms after its start"
         return ""
 
-    def _next_order(
-        self, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
-    ) -> FenceOrder | None:
-        """Return the order for the next level, if one is due."""
+    def _verify(self, table: HeartbeatTable, member: Node, attempt: _Attempt) -> None:
+        """Count a device's success as a failure if the node's heartbeats contradict it."""
         if attempt.off_ms is not None and self._heartbeat_after(table, member, attempt.off_ms):
             # The device reports false results, or powers off another machine.
             attempt.failures.append(
                 f"{attempt.device}: it reported {member.name} as off, but {member.name} is still sending heartbeats"
             )
             attempt.off_ms = None
-        if attempt.ticket is not None or attempt.off_ms is not None:
-            return None
+
+    def _next_order(self, config: Config, member: Node, attempt: _Attempt, now_ms: int) -> FenceOrder | None:
+        """Return the order for the next level, if one is due."""
         if attempt.retry_ms is not None:
             if now_ms < attempt.retry_ms:
                 return None
-            if not (reason := self._fence_reason(config, table, member, now_ms)):
-                # The node has recovered on its own.
-                del self._attempts[member.id]
-                return None
-            attempt.retry_ms, attempt.reason = None, reason
+            attempt.retry_ms = None
             attempt.tried.clear()
             attempt.failures.clear()
         levels = fence_levels(config, member.id)
@@ -268,6 +381,7 @@ class FenceCoordinator:
             failures = "; ".join([*attempt.failures, *disabled]) or "it no longer has a fence device"
             attempt.reported_failure = failures[:REASON_LENGTH_MAX]
             attempt.retry_ms = now_ms + RETRY_MS
+            self._pending.pop(member.id, None)
             return None
         self._ticket += 1
         level = left[0]
@@ -312,16 +426,15 @@ def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[
     ]
 
 
-def _fence_targets(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node]:
-    """Return the nodes that ``node`` may fence.
-
-    The coordinator may fence all others. The first other member may fence the coordinator.
-    """
-    up = [member for member in config.nodes.values() if member.up]
-    if node == coordinator:
-        return [member for member in up if member.id != node]
-    first = min((member.id for member in up if member.id != coordinator), default=None)
-    return [member for member in up if member.id == coordinator] if node == first else []
+def still_fenced_nodes(config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
+    """Return the members that must not be given groups because they could not unfence themselves, with the reason."""
+    if not config.fence_devices:
+        return {}
+    return {
+        member.id: f"{member.name} could not be unfenced"
+        for member in config.nodes.values()
+        if member.unfence_failure and not requests_readmission(config, table, member, now_ms)
+    }
 
 
 def agent_parameters(device: FenceDevice, action: str, node: str) -> Mapping[str, str]:

@@ -112,6 +112,8 @@ class LiveView:
     """The states of local resources that are online only here or only in the log. Filled in only under the fencing
     tie-breaker, which lets a node run while it cannot commit.
     """
+    unfence_failure: str = ""
+    """Why this node could not unfence itself. Below functional level 3, no other node knows that."""
     tie: str = ""
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     note: str = ""

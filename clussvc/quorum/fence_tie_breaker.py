@@ -10,7 +10,8 @@ shared register keeps the two nodes from deciding differently, so two rules do:
 While it is open, nothing but such a proof can declare a node down. A member therefore renews its own lease, and keeps
 its groups running while it fences. It stops doing so when all fence devices have failed.
 
-The preferred node (:mod:`clussvc.quorum.ranking`) fences first. Safety does not depend on that, or on any other time.
+Both nodes wait as long as a coordinator would, and then take turns; see :func:`_turn_ms`. Safety does not depend on
+that, or on any other time.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from dataclasses import dataclass, field
 
 from clussvc.global_update.updates import NodeFenced
 from clussvc.membership.fence_levels import fence_levels, verified_levels
-from clussvc.membership.fencing import IN_FLIGHT_MS, REASON_LENGTH_MAX, RETRY_MS, FenceOrder, level_name
+from clussvc.membership.fencing import IN_FLIGHT_MS, REASON_LENGTH_MAX, RETRY_MS, FenceOrder, level_name, patience_ms
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
@@ -29,7 +30,7 @@ from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 GRACE_MS = 1_000
-"""How long after the lease from its peer has expired the preferred node fences it."""
+"""The shortest wait after the lease from the peer has expired, whatever FencingDelay is."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,15 +54,19 @@ class OwnState:
 class _Attempt:
     """One loss of contact with the peer."""
 
-    due_ms: int
+    began_ms: int
+    patience_ms: int
+    is_preferred: bool
+    hears_peer: bool = True
+    """Whether the peer's heartbeats have kept arriving since ``began_ms``."""
+    has_lost_clients: bool = False
+    due_ms: int = 0
     """When to start the next fencing level."""
     level: int = 0
     """The number of levels that were tried in this round."""
     failures: list[str] = field(default_factory=list)
     failure: str = ""
     """Why the last complete round failed."""
-    postponed: bool = False
-    """Whether ``due_ms`` was postponed because this node is to stop."""
 
 
 @dataclass(slots=True)
@@ -233,11 +238,28 @@ class FenceTieBreaker:
             opening.coordinator, self.next_ms = own.coordinator or opening.coordinator, lease_ms
         elif opening.attempt is None:
             # Count from now and not from the expiry, because this node itself may have been stalled.
-            turn = (not wins_tie(config, {self._node}, opening.coordinator)) + 2 * own.has_lost_clients
-            opening.attempt = _Attempt(due_ms=now_ms + GRACE_MS + turn * head_start_ms(config, self._node))
+            opening.attempt = _Attempt(
+                began_ms=now_ms,
+                # The same on both nodes, so that a FailoverDelay does not change who goes first.
+                patience_ms=max(GRACE_MS, patience_ms(config, peer.id), patience_ms(config, self._node)),
+                is_preferred=wins_tie(config, {self._node}, opening.coordinator),
+            )
         attempt = opening.attempt
-        if own.stop_wanted and attempt is not None and not (attempt.postponed or attempt.level or attempt.failure):
-            attempt.due_ms, attempt.postponed = attempt.due_ms + 2 * head_start_ms(config, self._node), True
+        if attempt is None or attempt.level or attempt.failure:
+            return
+        # Each of these changes only once, so that a link that heals cannot bring the fence forward.
+        attempt.has_lost_clients |= own.has_lost_clients
+        attempt.hears_peer &= table.unheard_ms(peer.id, now_ms) <= max(GRACE_MS, config.timing.lease_ms)
+        is_deaf = self._peer_is_deaf(attempt, peer.id, config, table)
+        turn_ms = _turn_ms(config, self._node, attempt, peer_is_deaf=is_deaf, stop_wanted=own.stop_wanted)
+        attempt.due_ms = attempt.began_ms + attempt.patience_ms + turn_ms
+
+    def _peer_is_deaf(self, attempt: _Attempt, peer: NodeId, config: Config, table: HeartbeatTable) -> bool:
+        """Return whether the peer's heartbeats still arrive, and report that this node's do not."""
+        heartbeat = table.last(peer)
+        if heartbeat is None or not attempt.hears_peer or (table.quiet_from_ms(peer) or 0) <= attempt.began_ms:
+            return False
+        return not heartbeat.receives(self._node, config.timing.lease_ms)
 
     def _proof(self, opening: _Opening, config: Config, table: HeartbeatTable, now_ms: int) -> str:
         """Return the proof that the peer's process has not decided and never will, or an empty string."""
@@ -276,7 +298,8 @@ class FenceTieBreaker:
         levels = verified_levels(config, opening.peer.id)
         if now_ms >= attempt.due_ms and attempt.level >= len(levels):
             failure = "; ".join(attempt.failures) or "it has no enabled fence device with Verify=1"
-            attempt = opening.attempt = _Attempt(due_ms=now_ms + RETRY_MS, failure=failure[:REASON_LENGTH_MAX])
+            attempt.failure, attempt.failures = failure[:REASON_LENGTH_MAX], []
+            attempt.level, attempt.due_ms = 0, now_ms + RETRY_MS
         if now_ms < attempt.due_ms:
             self.next_ms = attempt.due_ms
             return None
@@ -286,6 +309,21 @@ class FenceTieBreaker:
         opening.ticket, opening.device = self._ticket, level_name(level)
         reason = "it is unreachable, and fencing breaks the tie"
         return FenceOrder(ticket=self._ticket, devices=level, reason=reason, breaks_tie=True)
+
+
+def _turn_ms(config: Config, node: NodeId, attempt: _Attempt, *, peer_is_deaf: bool, stop_wanted: bool) -> int:
+    """Return how long ``node`` waits for its turn to fence.
+
+    A node that still hears its peer goes first, because that peer may receive nothing at all and cannot tell this from
+    a crash. Next is the preferred node (:mod:`clussvc.quorum.ranking`), then the other, then one that could not serve.
+    """
+    handicaps = attempt.has_lost_clients + stop_wanted
+    if peer_is_deaf and not handicaps:
+        return 0
+    head_ms = head_start_ms(config, node)
+    # Every failover after a crash waits for the first turn too, so it gets less than the device's whole Timeout.
+    first_turn_ms = head_ms if config.fencing_tie_delay_s else head_ms // 4
+    return first_turn_ms + ((not attempt.is_preferred) + 2 * handicaps) * head_ms
 
 
 def head_start_ms(config: Config, node: NodeId) -> int:

@@ -49,6 +49,7 @@ from clussvc.core.actions import (
     StartMonitor,
     StopMonitor,
     SwitchLog,
+    UnfenceSelf,
     UseQuorum,
     UseTiming,
     UseWitnessDecision,
@@ -66,6 +67,7 @@ from clussvc.core.events import (
 from clussvc.core.node import NodeCore
 from clussvc.eventlog.log import record_to_log, redact_with
 from clussvc.global_update.updates import AddJoinToken, ReportNodeFault
+from clussvc.membership.fence_levels import device_defect
 from clussvc.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
 from clussvc.membership.heartbeat_sender import SendHeartbeats
 from clussvc.membership.peer_addresses import Endpoint
@@ -248,6 +250,7 @@ class ClusterService(Runtime):
             self._silence_of,
             holds_quorum=self.holds_quorum,
             record=self._fence_recorder.record,
+            defect=lambda device: device_defect(self.config(), device),
         )
         self._witness_writer = WitnessWriter(node=NodeId(file.node_id), boot=self._boot)
         self._round_trips = RoundTrips(NodeId(file.node_id))
@@ -333,6 +336,7 @@ class ClusterService(Runtime):
                 LogRecord: self._note,
                 FenceSelf: self._fence_self,
                 FenceNode: self._fence_node,
+                UnfenceSelf: self._unfence_self,
             }
         )
 
@@ -886,6 +890,9 @@ class ClusterService(Runtime):
 
     def _fence_node(self, action: FenceNode) -> None:
         self._fencing.fence_node(action.order, self.config().node_name(action.order.devices[0].node))
+
+    def _unfence_self(self, action: UnfenceSelf) -> None:
+        self._fencing.unfence(action.devices, self.config().node_name(action.devices[0].node))
 
     def _silence_of(self, node: NodeId) -> tuple[int | None, int]:
         peer = self.view().peers.get(node)

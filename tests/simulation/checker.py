@@ -15,6 +15,7 @@ network, and evaluates these rules itself:
   all those leases have expired.
 * **the log**: all nodes have the same entry at an index and the same state after it. An acknowledged change is in the
   log once. A change that was reported as not made is not in it.
+* **patience**: no machine is fenced for a gap in its heartbeats that is much shorter than FencingDelay.
 * **dependencies**: a resource starts only when its providers are online.
 
 A fault outside the safety assumptions *excuses* a machine. One is that its service and monitors are both stopped while
@@ -27,9 +28,11 @@ from __future__ import annotations
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Protocol
 
 from clussvc.global_update.updates import Batch, NodeDown, NodeUp, Proposal, Update
+from clussvc.membership.fencing import FenceOrder
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.reports import Report
@@ -335,6 +338,23 @@ class InvariantChecker:
         self.counts["ties"] += 1
         if self.witness.setdefault(decision.version, decision) != decision:
             raise Violation("one decision", f"both nodes have dropped the other's vote in version {decision.version}")
+
+    def fence_ordered(self, machine: ObservedMachine, order: FenceOrder) -> None:
+        """Check that a node that is fenced for its silence has a long gap on some link, or had one until just now."""
+        config, victim, now_us = machine.config, order.devices[0].node, self._now_us()
+        self.counts["fence orders"] += 1
+        if config is None or not self.strict or not (order.breaks_tie or "no heartbeat" in order.reason):
+            return
+        links = [(victim, other) for other in config.nodes if other != victim]
+        links += [(machine.id, victim)] if order.breaks_tie else []
+        recent_us, longest_us = now_us - 2_000 * config.timing.lease_ms, 0
+        for sender, receiver in links:
+            boots = (times for (node, _), times in self._facts[sender].receptions_us.items() if node == receiver)
+            times_us = sorted(time_us for times in boots for time_us in times) or [0]
+            gaps_us = (end - start for start, end in pairwise([*times_us, now_us]) if end >= recent_us)
+            longest_us = max(longest_us, *gaps_us)
+        if longest_us < 900_000 * config.fencing_delay_s:
+            raise Violation("patience", f"n{machine.id} fences n{victim} for a gap of {longest_us // 1000} ms")
 
     def command_sent(self, request: RequestId) -> None:
         """Record an administrator's request. The node may be frozen and process it much later."""

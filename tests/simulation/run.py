@@ -321,6 +321,11 @@ class _ScenarioRunner:
             world.choose_witness(limit_ms=60_000 * self._factor)
         if self._scenario.tie_fencing:
             choose_fencing(world, delay_s=1, limit_ms=60_000 * self._factor)
+        if (self._scenario.fence_devices or self._scenario.tie_fencing) and world.level >= 3:
+            # Most faults end before the default delay, and would never lead to a fence.
+            assert (
+                world.do(SetClusterProperties(common={"FencingDelay": (5, 0, 0, 1)[self._scenario.seed % 4]})) is None
+            )
         if self._scenario.timing.adaptive:
             self._choose_quiet_period()
         if self._scenario.layout is not None:

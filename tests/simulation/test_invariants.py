@@ -605,7 +605,7 @@ def test_one_power_feed_of_two_does_not_fence(world: World) -> None:
     world.agents["right"] = FenceAgent(works=False)
     assert world.do(next(create_fence_device("right", NodeId(1), 1))) is None
     world.stop_processes("n1")
-    world.run_for(5_000)
+    world.run_for(8_000)
     assert world.running_on(group) == {"n1"}
 
     world.agents["right"] = FenceAgent()
@@ -644,7 +644,7 @@ def test_node_that_reboots_faster_than_its_fence_device_is_fenced_once(world: Wo
     world.restarts = True
     n1 = world.nodes[NodeId(1)]
     world.crash("n1")
-    world.run_for(1_000)
+    world.run_until(lambda: world.checker.counts["fence orders"] == 1, limit_ms=6_000)
     world.start("n1")
     boots = n1.boots
     world.run_until(lambda: world.online_on(group) not in (None, "n1"), limit_ms=1_500)

@@ -44,6 +44,7 @@ from clussvc.core.actions import (
     StopMonitor,
     StopService,
     SwitchLog,
+    UnfenceSelf,
     UseQuorum,
     UseTiming,
     UseWitnessDecision,
@@ -61,6 +62,7 @@ from clussvc.core.events import (
     QuorumChangeReceived,
     StopRequested,
     Tick,
+    UnfenceFinished,
 )
 from clussvc.core.node import NodeCore
 from clussvc.global_update.updates import (
@@ -146,6 +148,8 @@ class FenceAgent:
     takes_ms: float = 200.0
     reports_after_ms: float = 0.0
     """The time between the power-off and the report."""
+    unfences: bool = True
+    unfence_ms: float = 1.0
 
 
 class World:
@@ -801,7 +805,10 @@ class World:
             case FenceSelf():
                 self._fence(machine, action.reason)
             case FenceNode():
+                self.checker.fence_ordered(machine, action.order)
                 self._run_agent(machine, action.order)
+            case UnfenceSelf():
+                self._unfence(machine, action)
             case StopService():
                 self._end_service(machine)
                 if self.keep_running:
@@ -848,6 +855,18 @@ class World:
                 self.start_later(machine)
 
         self.scheduler.later(5, off)
+
+    def _unfence(self, machine: Machine, action: UnfenceSelf) -> None:
+        core = machine.core
+        kinds = [self.agents.get(device.name, FenceAgent()) for device in action.devices]
+        failure = "" if all(kind.unfences for kind in kinds) else "the switch does not answer"
+        generation = machine.generation
+
+        def report() -> None:
+            if machine.generation == generation and machine.core is core:
+                self._dispatch(machine, UnfenceFinished(failure=failure))
+
+        self.scheduler.later(max(kind.unfence_ms for kind in kinds), report)
 
     def _run_agent(self, machine: Machine, order: FenceOrder) -> None:
         """Run the fence agents of one level on this machine. They reach their devices outside the simulated network.

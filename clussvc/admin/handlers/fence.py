@@ -108,6 +108,7 @@ class FenceHandler(Handler):
             changes = {**changes, "Timeout": timeout_ms}
             self.notes.append(f"Fence device {name} gets Timeout={timeout_ms}, because {agent} may take that long.")
         self.notes += fencing.level_notes(self.config, _with_order(blank, changes))
+        self.notes += fencing.agent_notes(self.config, known, _with_parameters(blank, parameters))
         return DeferredUpdate(
             lambda identifier: updates.CreateFenceDevice(
                 device=FenceDeviceId(identifier),
@@ -159,6 +160,10 @@ class FenceHandler(Handler):
         # Parameters that were already invalid may be fixed one at a time.
         if bad is not None and fencing.check_parameters(self.access, known, device, device.private) is None:
             raise Refused(bad)
+        changed = _with_parameters(device, parameters)
+        self.notes += fencing.agent_notes(self.config, known, changed)
+        if (timeout_ms := fencing.slow_timeout_ms(known, changed.private) or 0) > device.timeout_ms:
+            self.notes.append(f"{device.agent} may take longer than the Timeout of {owner}. Set Timeout={timeout_ms}.")
         return updates.SetFenceDeviceProperties(device=device.id, private=parameters)
 
     @query(Role.OPERATOR)
@@ -185,6 +190,12 @@ class FenceHandler(Handler):
         if found is None:
             raise Refused(reports.fence_device_not_found(name))
         return found
+
+
+def _with_parameters(device: FenceDevice, changes: Mapping[str, PropertyValue | None]) -> FenceDevice:
+    """Return the device with its agent parameters after these changes."""
+    merged = {**device.private, **changes}
+    return replace(device, private={name: value for name, value in merged.items() if value is not None})
 
 
 def _with_order(device: FenceDevice, changes: Mapping[str, PropertyValue | None]) -> FenceDevice:

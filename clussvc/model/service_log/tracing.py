@@ -13,7 +13,7 @@ COMPONENTS: Final = {
     "quorum": "DiskLeaseRenewed DiskLost YieldDisk SeekQuorumDisk ReleaseQuorumDisk QueryWitness WitnessAnswered"
     " SwitchLog",
     "resources": "CommandMonitor MonitorReported ResourcesReported StartMonitor StopMonitor",
-    "fencing": "FenceNode FenceFinished FenceSelf",
+    "fencing": "FenceNode FenceFinished FenceSelf UnfenceSelf UnfenceFinished",
     "commands": "CommandArrived Reply",
 }
 """The components of ``cluster log /trace``, each with the class names of its core events and actions."""

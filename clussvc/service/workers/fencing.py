@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 
 import structlog
 
-from clussvc.core.events import FenceFinished
+from clussvc.core.events import FenceFinished, UnfenceFinished
 from clussvc.fencing import agents
 from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods, problem_of
 from clussvc.fencing.watchdog import Watchdog, WatchdogClock, WatchdogFeeder
@@ -24,6 +24,7 @@ from clussvc.model.states import ResourceState
 POLL_INTERVAL_S = 0.05
 SELF_FENCE_RETRY_S = 5.0
 """Minimum interval between self-fencing attempts, in case the machine survives the first one."""
+_UNFENCED = "the node has unfenced itself"
 
 log = structlog.get_logger()
 
@@ -35,18 +36,20 @@ class FencingManager:
         self,
         entries: tuple[str, ...],
         clock: WatchdogClock,
-        on_finished: Callable[[FenceFinished], None],
+        on_finished: Callable[[FenceFinished | UnfenceFinished], None],
         silence: Callable[[NodeId], tuple[int | None, int]],
         *,
         holds_quorum: Callable[[], bool],
         record: Callable[[RecordFencing], None],
+        defect: Callable[[FenceDevice], str] = lambda _device: "",
     ) -> None:
         """``entries`` is ``self_fence`` from the node configuration file. ``on_finished`` receives the results of fence
         orders.
 
         ``silence`` returns how many milliseconds a node has been unreachable (None if it was never reachable), and
         after how many it has certainly stopped its resources. ``holds_quorum`` is checked immediately before a device
-        powers off, and ``record`` receives every power action. The callbacks are called from any thread.
+        powers off, and ``record`` receives every power action. ``defect`` returns why a device must not be run. The
+        callbacks are called from any thread.
 
         Raises ClusterError(``self-fence-bad``).
         """
@@ -57,10 +60,9 @@ class FencingManager:
         self._holds_quorum = holds_quorum
         self._record = record
         self._last_failure: dict[str, str] = {}
-        self._leaves_running: dict[str, bool] = {}
-        """For each known agent, whether it only isolates a machine (fabric fencing) and leaves it running."""
-        self._cuts_power: set[str] = set()
-        """The agents whose metadata has shown that they may break a tie."""
+        self._defect = defect
+        self._known: dict[str, agents.AgentMetadata] = {}
+        """The metadata of each agent that has provided it."""
         self._feeder: WatchdogFeeder | None = None
         self._watchdog: tuple[SelfFenceMethod, int] | None = None
         """The armed watchdog and its timeout in seconds, if its driver is reliable."""
@@ -177,11 +179,9 @@ class FencingManager:
 
     def _require_power_fencing(self, devices: Sequence[FenceDevice]) -> None:
         """Raise ClusterError unless the metadata of every agent can be read, and shows that it cuts the power."""
-        for agent in {device.agent for device in devices} - self._cuts_power:
-            self._leaves_running[agent] = agents.read_metadata(agent).leaves_running
-            if self._leaves_running[agent]:
+        for agent in {device.agent for device in devices}:
+            if (self._metadata(agent) or agents.read_metadata(agent)).leaves_running:
                 raise ClusterError("fence-failed", f"fence agent {agent} does not cut the power")
-            self._cuts_power.add(agent)
 
     def switch_level_off(
         self, devices: Sequence[FenceDevice], node: str, reason: str, *, needs_quorum: bool = True
@@ -189,9 +189,10 @@ class FencingManager:
         """Power off all devices of a fencing level together. Those with Action=reboot are powered on again afterwards.
 
         Raises ClusterError unless all were off at the same time. Devices that did switch are then powered on again.
+        A fabric device stays off in both cases, because its machine keeps running; see :meth:`unfence`.
         """
         problems = _for_each(devices, lambda device: self._switch_and_record(device, node, reason, needs_quorum))
-        switched = [device for device in devices if device.name not in problems]
+        switched = [device for device in devices if device.name not in problems and self._powers_on(device)]
         if not problems and len(devices) > 1:
             # One power feed may have come back before the last one went off, in which case the machine never lost
             # power.
@@ -203,23 +204,63 @@ class FencingManager:
                 end = "could not be switched on again" if device.name in stuck else "on again"
                 details.append(f"{device.name} was switched off, and {end}")
             raise ClusterError("fence-failed", "; ".join(details))
-        if rebooting := [device for device in devices if device.action == "reboot"]:
+        if rebooting := [device for device in switched if device.action == "reboot"]:
             work = (rebooting, lambda device: self._switch_on(device, node, "its Action is reboot"))
             threading.Thread(target=_for_each, args=work, name="fence-on", daemon=True).start()
+
+    def _powers_on(self, device: FenceDevice) -> bool:
+        """Return whether a device may be switched on after it was switched off, as is assumed without metadata."""
+        known = self._metadata(device.agent)
+        return known is None or known.powers_on
+
+    def unfence(self, devices: Sequence[FenceDevice], node: str) -> None:
+        """Switch on those of this node's own devices that need it, in the background. The result is reported later."""
+
+        def run() -> None:
+            problems = _for_each(devices, lambda device: self._unfence_device(device, node))
+            self._on_result(UnfenceFinished(failure="; ".join(f"{name}: {text}" for name, text in problems.items())))
+
+        threading.Thread(target=run, name="unfence", daemon=True).start()
+
+    def _unfence_device(self, device: FenceDevice, node: str) -> None:
+        # A node need not have the agent of its own power device, so missing metadata is no failure.
+        known = self._metadata(device.agent)
+        if known is None or not known.needs_unfencing or self._defect(device):
+            return
+        self._require_quorum()
+        try:
+            agents.switch_on(device.agent, agent_parameters(device, "on", node), timeout_ms=device.timeout_ms)
+            status = agent_parameters(device, "status", node)
+            if device.verify and agents.is_off(device.agent, status, timeout_ms=device.timeout_ms):
+                raise ClusterError("fence-failed", f"fence agent {device.agent} still reports {node} as cut off")
+        except ClusterError as error:
+            log.error("fence.not-on", node=node, device=device.name, because=error.message)
+            self._note_failure(device, "on-failed", error)
+            raise
+        log.info("fence.on", node=node, device=device.name, because=_UNFENCED)
+        self._last_failure.pop(device.id, None)
+        self._note(device, "on", _UNFENCED)
 
     def _switch_and_record(self, device: FenceDevice, node: str, reason: str, needs_quorum: bool) -> None:
         try:
             self.switch_off(device, node, needs_quorum=needs_quorum)
         except ClusterError as error:
             log.error("fence.failed", node=node, device=device.name, because=error.message)
-            # Required fencing is retried forever, and a broken device must not fill the history.
-            if error.code != "no-quorum" and self._last_failure.get(device.id) != error.message:
-                self._last_failure[device.id] = error.message
-                self._note(device, "off-failed", error.message)
+            self._note_failure(device, "off-failed", error)
             raise
         log.warning("fence.done", node=node, device=device.name, because=reason)
         self._last_failure.pop(device.id, None)
         self._note(device, "off", reason)
+
+    def _note_failure(self, device: FenceDevice, step: FenceStep, error: ClusterError) -> None:
+        """Record a failure unless it repeats the last one. A device that is retried must not fill the history."""
+        if error.code != "no-quorum" and self._last_failure.get(device.id) != error.message:
+            self._last_failure[device.id] = error.message
+            self._note(device, step, error.message)
+
+    def _require_usable(self, device: FenceDevice) -> None:
+        if defect := self._defect(device):
+            raise ClusterError("fence-failed", defect)
 
     def _require_quorum(self) -> None:
         if not self._holds_quorum():
@@ -251,6 +292,7 @@ class FencingManager:
         """Run a device action for an administrator; see ``ClusterAccess.use_fence_device``. Raises ClusterError."""
         match action:
             case "monitor":
+                self._require_usable(device)
                 self._check_device(device, node, timeout_ms=timeout_ms)
             case "validate-all":
                 wrong = agents.validate(device.agent, agent_parameters(device, action, node), timeout_ms=timeout_ms)
@@ -272,12 +314,10 @@ class FencingManager:
 
     def switch_off(self, device: FenceDevice, node: str, *, needs_quorum: bool = True) -> None:
         """Power off through one device and verify the result. Raises ClusterError."""
+        self._require_usable(device)
         # Read the agent's metadata in parallel, so that it does not delay the fencing.
-        learning = threading.Thread(
-            target=self._read_metadata, args=(device.agent,), name="fence-metadata", daemon=True
-        )
-        if device.agent not in self._leaves_running:
-            learning.start()
+        learning = threading.Thread(target=self._metadata, args=(device.agent,), name="fence-metadata", daemon=True)
+        learning.start()
         end_s = time.monotonic() + device.timeout_ms / 1000
         agents.switch_off(
             device.agent,
@@ -286,17 +326,16 @@ class FencingManager:
             verify=device.verify,
             guard=self._require_quorum if needs_quorum else lambda: None,
         )
-        if learning.ident is not None:
-            learning.join()
-        if self._leaves_running[device.agent]:
+        learning.join()
+        if device.agent in self._known and self._known[device.agent].leaves_running:
             self._wait_until_silent(device, node, end_s)
 
-    def _read_metadata(self, agent: str) -> None:
-        """Record whether an agent leaves the machine running. An agent without metadata is assumed to power off."""
-        found = False
-        with contextlib.suppress(ClusterError):
-            found = agents.read_metadata(agent).leaves_running
-        self._leaves_running[agent] = found
+    def _metadata(self, agent: str) -> agents.AgentMetadata | None:
+        """Return an agent's metadata, or None if it cannot be read now."""
+        if agent not in self._known:
+            with contextlib.suppress(ClusterError):
+                self._known[agent] = agents.read_metadata(agent)
+        return self._known.get(agent)
 
     def _wait_until_silent(self, device: FenceDevice, node: str, end_s: float) -> None:
         """Wait until an isolated node has been unreachable long enough to have stopped its resources (rule R3).

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import threading
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from clussvc.admin.fencing import slow_timeout_ms
+from clussvc.fencing.agents import read_metadata
 from clussvc.global_update.updates import RecordFencing
 from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
@@ -173,3 +177,51 @@ def test_a_switch_is_recorded_once_when_the_quorum_returns(monkeypatch: pytest.M
         recorder.record(RecordFencing(node=2, device="A", step=step, because="a test"))
     wait_until(lambda: len(requests) == 4)
     assert ["off", "off", "off", "on"] == [step for step, _ in requests] and 2 == len(set(requests))
+
+
+@pytest.mark.parametrize("level_fails", [False, True])
+def test_a_fabric_device_is_never_switched_on_after_a_fence(tmp_path: Path, level_fails: bool) -> None:
+    fabric = device(tmp_path, "off", "status", automatic=1, action="reboot")
+    if level_fails:
+        with pytest.raises(ClusterError):
+            fences().switch_level_off([fabric, replace(fabric, name="B", private={})], "NODE2", "a test")
+    else:
+        fences().switch_level_off([fabric], "NODE2", "a test")
+    wait_until(lambda: all(thread.name != "fence-on" for thread in threading.enumerate()))
+    assert ["off", "status"] == done(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("automatic", "state", "defect", "actions", "fails"),
+    [
+        (1, 0, "", ["on", "status"], False),
+        (1, 2, "", ["on", "status"], True),
+        (0, 0, "", [], False),
+        (1, 0, "no key", [], False),
+    ],
+)
+def test_only_usable_fabric_devices_are_unfenced(
+    tmp_path: Path, automatic: int, state: int, defect: str, actions: list[str], fails: bool
+) -> None:
+    results = []
+    manager = FencingManager(
+        (), None, results.append, None, holds_quorum=lambda: True, record=lambda _: None, defect=lambda _: defect
+    )
+    manager.unfence([device(tmp_path, "off", "status", automatic=automatic, state=state)], "NODE2")
+    wait_until(lambda: results)
+    assert (actions, fails) == (done(tmp_path), bool(results[0].failure))
+
+
+@pytest.mark.parametrize(
+    ("declared", "given", "timeout_ms"),
+    [
+        ("20s", {}, None),
+        ("soon", {}, None),
+        ("2min", {}, 150_000),
+        ("20", {"delay": 15}, 65_000),
+        ("", {"timeout": 60}, 90_000),
+    ],
+)
+def test_the_timeout_follows_the_agent(tmp_path: Path, declared: str, given: dict, timeout_ms: int | None) -> None:
+    agent = device(tmp_path, f'off" timeout="{declared}').agent
+    assert timeout_ms == slow_timeout_ms(read_metadata(agent), given)

@@ -39,7 +39,7 @@ def long_split(injector: FaultInjector, step: Step) -> None:
     """Cut the first two nodes apart for long enough that they fence, and that the loser may boot meanwhile."""
     world = injector.world
     world.partition({"n1"}, {"n2"})
-    world.scheduler.later(1_300 + 5_000 * step.picks[0], lambda: None if injector.over else world.heal())
+    world.scheduler.later(2_300 + 5_000 * step.picks[0], lambda: None if injector.over else world.heal())
 
 
 def toggle(injector: FaultInjector, step: Step) -> None:

@@ -86,6 +86,7 @@ from tests.simulation.faults.targeted_plans import (
 )
 from tests.simulation.mutations.base import Mutation, broken_by
 from tests.simulation.mutations.constraints import CONSTRAINT_MUTATIONS
+from tests.simulation.mutations.fencing import FENCING_MUTATIONS
 from tests.simulation.mutations.node_health import HEALTH_MUTATIONS
 from tests.simulation.mutations.quorum_change import QUORUM_MUTATIONS
 from tests.simulation.mutations.quorum_disk import DISK_MUTATIONS
@@ -447,9 +448,9 @@ _fence_next = FenceCoordinator._next_order
 
 
 def _fenced_when_ordered(
-    fencing: FenceCoordinator, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
+    fencing: FenceCoordinator, config: Config, member: Node, attempt: _Attempt, now_ms: int
 ) -> FenceOrder | None:
-    order = _fence_next(fencing, config, table, member, attempt, now_ms)
+    order = _fence_next(fencing, config, member, attempt, now_ms)
     if order is not None:
         _fence_ended(fencing, order.ticket, off=True, detail="", now_ms=now_ms)
     return order
@@ -990,6 +991,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     *DISK_MUTATIONS,
     *WITNESS_MUTATIONS,
     *TIE_FENCING_MUTATIONS,
+    *FENCING_MUTATIONS,
     *SITE_MUTATIONS,
     *REVERT_MUTATIONS,
     *REPLICA_MUTATIONS,

@@ -45,8 +45,8 @@ def _split_with_slow_devices(injector: FaultInjector, step: Step) -> None:
 def _split_twice(injector: FaultInjector, step: Step) -> None:
     """The loser boots and rejoins, and the link is cut again, before the winner learns that it was off."""
     world = injector.world
-    _split(injector, replace(step, for_ms=2_000), FenceAgent(takes_ms=50, reports_after_ms=4_000))
-    world.scheduler.later(4_800, lambda: _split(injector, step, FenceAgent(takes_ms=2_000)))
+    _split(injector, replace(step, for_ms=3_000), FenceAgent(takes_ms=50, reports_after_ms=5_000))
+    world.scheduler.later(5_800, lambda: _split(injector, step, FenceAgent(takes_ms=2_000)))
 
 
 def _split_while_stopping(injector: FaultInjector, step: Step) -> None:

@@ -11,6 +11,7 @@ from clussvc.global_update.updates import (
     ConfirmNodeDown,
     CreateGroup,
     DeleteFenceDevice,
+    SetClusterProperties,
     SetFenceDeviceProperties,
     SetWitness,
     StopNode,
@@ -24,6 +25,8 @@ from tests.simulation.ties.test_witness import create, group_on, leader_and_othe
 from tests.simulation.world import FenceAgent, World
 
 DELAY_S = 3
+FIRST_TURN_MS = DELAY_S * 1_000
+"""The turn of a node that still hears its peer, which passes unused after a crash or a split."""
 
 
 @pytest.fixture
@@ -32,6 +35,7 @@ def two() -> Iterator[World]:
     with World(nodes=2, seed=1, log="raft") as world:
         world.form()
         choose_fencing(world, delay_s=DELAY_S)
+        assert world.do(SetClusterProperties(common={"FencingDelay": 1})) is None
         yield world
 
 
@@ -54,7 +58,7 @@ def test_the_busy_node_wins_a_split_without_an_interruption(two: World, busy_lea
     two.agents[f"pdu-{idle}"] = FenceAgent(takes_ms=2_000)
     incarnation = two.config.nodes[two.node(busy).id].incarnation
     two.partition({busy}, {idle})
-    two.run_until(lambda: voting(two) == {busy} or two.running_on(group) != {busy}, limit_ms=5_000)
+    two.run_until(lambda: voting(two) == {busy} or two.running_on(group) != {busy}, limit_ms=FIRST_TURN_MS + 5_000)
     two.run_for(5_000)
 
     assert (two.online_on(group), two.config.nodes[two.node(busy).id].incarnation) == (busy, incarnation)
@@ -68,7 +72,7 @@ def test_the_idle_node_takes_over_after_the_delay_with_every_acknowledged_change
     busy, idle, group = roles(two, busy_leads=busy_leads)
     create(two, "last", on=busy)
     two.crash(busy)
-    two.run_for(DELAY_S * 1_000)
+    two.run_for(FIRST_TURN_MS + DELAY_S * 1_000)
     assert two.running_on(group) == set()
     two.run_until(lambda: two.online_on(group) == idle, limit_ms=3_000)
 
@@ -109,7 +113,7 @@ def test_a_late_off_stops_both_and_the_stale_log_does_not_win(two: World) -> Non
     busy, idle, group = roles(two)
     two.agents = {f"pdu-{idle}": FenceAgent(takes_ms=DELAY_S * 1_000 + 500), f"pdu-{busy}": FenceAgent(takes_ms=4_000)}
     two.partition({busy}, {idle})
-    two.run_until(lambda: voting(two) == {busy}, limit_ms=7_000)
+    two.run_until(lambda: voting(two) == {busy}, limit_ms=FIRST_TURN_MS + 7_000)
     create(two, "alone", on=busy)
     two.run_until(lambda: not two.node(busy).alive, limit_ms=5_000)
     two.start(idle)
@@ -125,7 +129,7 @@ def test_a_result_that_arrives_after_the_peer_has_rejoined_decides_nothing(two: 
     busy, idle, _ = roles(two)
     two.agents[f"pdu-{idle}"] = FenceAgent(reports_after_ms=5_000)
     two.partition({busy}, {idle})
-    two.run_until(lambda: not two.node(idle).alive, limit_ms=3_000)
+    two.run_until(lambda: not two.node(idle).alive, limit_ms=FIRST_TURN_MS + 3_000)
     opened = two.config.witness.opened
     two.heal()
     two.start(idle)
@@ -164,7 +168,7 @@ def test_a_node_that_was_confirmed_down_but_kept_its_process_can_rejoin(two: Wor
     busy, idle, group = roles(two)
     two.agents = {f"pdu-{name}": FenceAgent(works=False) for name in (busy, idle)}
     two.partition({busy}, {idle})
-    two.run_until(lambda: not two.members(), limit_ms=8_000)
+    two.run_until(lambda: not two.members(), limit_ms=FIRST_TURN_MS + 8_000)
     two.run_for(1_000)
     assert two.do(ConfirmNodeDown(node=two.node(idle).id), on=busy) is None
     two.run_until(lambda: two.online_on(group) == busy, limit_ms=3_000)
@@ -181,7 +185,7 @@ def test_the_idle_node_wins_if_the_busy_one_cannot_fence(two: World) -> None:
     busy, idle, group = roles(two)
     two.agents[f"pdu-{idle}"] = FenceAgent(works=False)
     two.partition({busy}, {idle})
-    two.run_until(lambda: two.online_on(group) == idle, limit_ms=8_000)
+    two.run_until(lambda: two.online_on(group) == idle, limit_ms=FIRST_TURN_MS + 8_000)
 
     assert not two.node(busy).alive
 
@@ -190,7 +194,7 @@ def test_a_false_success_is_not_believed_while_heartbeats_arrive(two: World) -> 
     busy, idle, _ = roles(two)
     two.agents = {f"pdu-{idle}": FenceAgent(false_success=True), f"pdu-{busy}": FenceAgent(works=False)}
     two.cut_one_way(busy, idle)
-    two.run_for(8_000)
+    two.run_for(FIRST_TURN_MS + 8_000)
 
     assert not two.checker.witness
     assert two.members() == set()
@@ -218,7 +222,7 @@ def test_a_node_that_is_stopped_during_a_split_lets_its_peer_win(two: World, aft
     two.partition({busy}, {idle})
     two.run_for(after_ms)
     two.stop_service(busy)
-    two.run_until(lambda: two.online_on(group) == idle or not two.node(idle).alive, limit_ms=8_000)
+    two.run_until(lambda: two.online_on(group) == idle or not two.node(idle).alive, limit_ms=FIRST_TURN_MS + 8_000)
 
     assert two.online_on(group) == idle
 
@@ -257,7 +261,7 @@ def test_a_service_that_restarts_during_a_split_does_not_fence(two: World) -> No
     two.partition({busy}, {idle})
     two.crash_service(busy, noticed=True)
     two.start(busy)
-    two.run_until(lambda: two.online_on(group) == idle, limit_ms=8_000)
+    two.run_until(lambda: two.online_on(group) == idle, limit_ms=FIRST_TURN_MS + 8_000)
 
     assert (two.node(busy).power, two.node(idle).power) == (1, 0)
 

@@ -65,7 +65,7 @@ def test_a_node_whose_cable_is_pulled_does_not_win_for_its_services(tie_breaker:
         group = group_on(world, "sql", leader)
         world.run_for(1_000)
         world.pull_cable(0, leader)
-        world.run_until(lambda: len(world.config.voters) == 1, limit_ms=5_000)
+        world.run_until(lambda: len(world.config.voters) == 1, limit_ms=5_000 if tie_breaker == "witness" else 15_000)
 
         assert voting(world) == {other}
         world.run_until(lambda: world.online_on(group) == other, limit_ms=2_000)

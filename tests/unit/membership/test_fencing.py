@@ -8,6 +8,7 @@ import pytest
 
 from clussvc.global_update.updates import FencingFailed, NodeFenced
 from clussvc.membership.failure_quorum import FailureQuorum
+from clussvc.membership.fence_levels import device_defect
 from clussvc.membership.fencing import (
     IN_FLIGHT_MS,
     RELEASE_GRACE_MS,
@@ -44,6 +45,7 @@ def configured(*devices: FenceDevice, required: bool = False) -> Config:
         nodes=nodes,
         fence_devices={each.id: each for each in devices},
         fencing_required=required,
+        fencing_delay_s=0,
     )
 
 
@@ -108,9 +110,11 @@ def running_cluster(*devices: FenceDevice, required: bool = False) -> FencingHar
     return harness
 
 
-def test_a_silent_node_is_fenced_after_a_lease_and_not_before() -> None:
+@pytest.mark.parametrize(("delay_s", "wait_ms"), [(0, LAN.lease_ms), (5, 5_000)])
+def test_a_silent_node_is_fenced_after_its_lease_and_the_fencing_delay(delay_s: int, wait_ms: int) -> None:
     harness = running_cluster(device("ipmi"))
-    assert harness.run(LAN.lease_ms - STEP_MS) == []
+    harness.config = replace(harness.config, fencing_delay_s=delay_s)
+    assert harness.run(wait_ms - STEP_MS) == []
     (order,) = harness.run(4 * STEP_MS)
     assert order.devices[0].name == "ipmi"
     assert "a majority of the voters had received no heartbeat" in order.reason
@@ -222,10 +226,9 @@ def test_fencing_is_not_retried_after_the_node_has_recovered() -> None:
 def test_a_false_success_of_a_device_is_detected() -> None:
     """Heartbeats of the same boot arrive after the reported power-off, so the next device is tried."""
     harness = running_cluster(device("liar"), device("pdu", order=200))
-    harness.run(LEASE_MS + STEP_MS)
-    harness.run(STEP_MS, phase=NodePhase.MEMBER)
+    harness.run(LAN.release_budget_ms + RELEASE_GRACE_MS + 3 * STEP_MS, phase=NodePhase.RELEASING)
     harness.end(off=True)
-    assert harness.run(IN_FLIGHT_MS + 3 * STEP_MS, phase=NodePhase.MEMBER)[0].devices[0].name == "pdu"
+    assert harness.run(IN_FLIGHT_MS + 3 * STEP_MS, phase=NodePhase.RELEASING)[0].devices[0].name == "pdu"
     assert harness.updates() == []
     harness.end(off=False)
     harness.run(STEP_MS)
@@ -259,6 +262,12 @@ def test_a_node_that_releases_repeatedly_is_not_fenced() -> None:
     for _ in range(5):
         assert harness.run(LAN.release_budget_ms + RELEASE_GRACE_MS // 2, phase=NodePhase.RELEASING) == []
         assert harness.run(STEP_MS, phase=NodePhase.ASKING) == []
+
+
+def test_a_new_service_that_has_cleaned_up_but_cannot_join_is_not_fenced() -> None:
+    harness = running_cluster(device("ipmi"))
+    harness.peers[N3] = HeartbeatPeer(N3, (N1, N2), boot=2)
+    assert harness.run(RESTART_GRACE_MS + 1_000, phase=NodePhase.ASKING) == []
 
 
 def test_a_new_service_that_cannot_clean_up_is_fenced() -> None:
@@ -380,3 +389,20 @@ def test_devices_with_the_same_order_form_one_level() -> None:
     harness.end(off=True)
     (fenced,) = harness.updates()
     assert "fence device b + a powered it off" in fenced.because
+
+
+@pytest.mark.parametrize(
+    ("agent", "private", "reserves", "works"),
+    [
+        ("scsi", {"plug": "db1", "devices": "/dev/x"}, False, False),
+        ("scsi", {"key": 3}, False, False),
+        ("scsi", {"key": 3, "devices": "/dev/x"}, False, True),
+        ("scsi", {"key": 3, "devices": "/dev/x"}, True, False),
+        ("mpath", {"plug": "NODE3", "devices": "/dev/x"}, False, False),
+        ("mpath", {"plug": "a3", "devices": "/dev/x"}, True, True),
+    ],
+)
+def test_what_reservation_agents_need(agent: str, private: dict, reserves: bool, works: bool) -> None:
+    config = configured()
+    config = replace(config, quorum=replace(config.quorum, reservations=reserves))
+    assert works == (not device_defect(config, replace(device(agent), private=private)))

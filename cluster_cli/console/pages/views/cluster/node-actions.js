@@ -26,7 +26,7 @@ export function nodesOf({ nodes, problems, groups }) {
     runs: ["Up", "Paused"].includes(each.state),
     drained: each.state === "Paused" && each.groups <= fixedInstances(each, groups),
     maintenance: has(each, "maintenance-mode"),
-    unreachable: has(each, "node-unreachable", "fencing-failed"),
+    unreachable: has(each, "node-unreachable", "fencing-pending", "fencing-failed"),
     quarantined: has(each, "node-quarantined"),
   }));
 }
