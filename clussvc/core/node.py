@@ -296,6 +296,7 @@ class NodeCore:
             resources=self._resources.groups.views(now_ms),
             suspended=self._resources.suspended.views(now_ms),
             witness_problem=quorum.witness_problem,
+            witness_tie=quorum.witness_tie(now_ms),
             disk_problem=quorum.access.disk_problem,
             trials=self._coordinator.uptime.uptimes(config, now_ms, context.table) if config is not None else {},
             disks=disks_view(context, self._health.fault, self._health.own.probe.unwritable),
@@ -569,7 +570,8 @@ class NodeCore:
         if refusal is None and self._tie.breaker.in_tie:
             refusal = reports.tie_not_broken(context.name, self._tie.breaker.describe(context.now_ms))
         if refusal is None and not context.admission.active:
-            refusal = reports.no_quorum(context.name, f"{self._describe_phase()}; {self._inactive_reason()}")
+            detail = f"{self._describe_phase()}; {self._inactive_reason()}"
+            refusal = reports.no_quorum(context.name, detail, self._quorum.witness_tie(context.now_ms))
         if refusal is not None:
             context.actions.append(Reply(request=event.request, refusal=refusal))
             return
@@ -690,10 +692,12 @@ class NodeCore:
             self._outages.step()
             if admission.phase is NodePhase.STOPPED:
                 return
+        is_writable = not self._health.own.probe.unwritable
         if quorum.disk is not None:
-            quorum.manage_disk(holds_nothing=resources.holds_nothing, client_networks=network.client_networks_working)
+            client_networks = network.client_networks_working if is_writable else 0
+            quorum.manage_disk(holds_nothing=resources.holds_nothing, client_networks=client_networks)
         has_lost_clients = context.config is not None and context.config.witness_open and network.has_lost_clients
-        quorum.manage_witness(has_lost_clients=has_lost_clients)
+        quorum.manage_witness(goes_last=has_lost_clients or self._health.own.withdrawn, is_writable=is_writable)
         if (confirmation := self._tie.step(has_lost_clients=has_lost_clients)) is not None:
             self._command_arrived(confirmation)
         self._heartbeats.check_timing_trial()

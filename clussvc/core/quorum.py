@@ -19,7 +19,7 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.model.states import NodePhase
-from clussvc.model.witness import Witness
+from clussvc.model.witness import Witness, WitnessTie
 from clussvc.quorum.device_access import QuorumAccess
 from clussvc.quorum.disk.messages import (
     DiskChecked,
@@ -259,7 +259,7 @@ class QuorumState:
 
     # --- the witness ------------------------------------------------------------------------------------------------
 
-    def manage_witness(self, *, has_lost_clients: bool) -> None:
+    def manage_witness(self, *, goes_last: bool, is_writable: bool) -> None:
         """Watch the configured witness, and query it when there is a tie; see :mod:`clussvc.quorum.witness`."""
         context, config, watched = self._context, self._context.config, self._watched_witness
         in_use = config is not None and config.witness.configured and context.node in config.nodes
@@ -273,12 +273,18 @@ class QuorumState:
             config if witness is not None else None,
             context.table,
             leader=context.coordinator,
-            has_lost_clients=has_lost_clients,
+            goes_last=goes_last,
+            is_writable=is_writable,
             until_ms=self.until_ms(),
             now_ms=context.now_ms,
         )
         if query is not None:
             context.actions.append(query)
+
+    def witness_tie(self, now_ms: int) -> WitnessTie | None:
+        """Return why the witness has not given this node quorum, if it has none."""
+        context = self._context
+        return None if self.until_ms(now_ms) > now_ms else self.witness.tie(context.config, context.table, now_ms)
 
     def witness_answered(self, event: WitnessAnswered) -> None:
         """Record the result of a query, and pass a new decision to the Raft log."""

@@ -56,19 +56,21 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
     missing = [config.nodes[key] for key in sorted(silent) if key in config.nodes]
     device = view.disk_problem or view.witness_problem
     has_advice = peer is not None and (bool(view.tie) or not was_stopped(peer))
+    step = survivor_advice(config, view, peer) if has_advice and peer else _restore_quorum(missing)
+    tie = view.witness_tie
     yield problem(
         code="no-quorum",
         health=Health.FAILED,
         summary=f"{name} has no quorum and runs no groups",
         cause="; ".join(
             [
-                f"it has {view.votes_held} of {view.votes_needed} required votes",
+                tie.cause if tie else f"it has {view.votes_held} of {view.votes_needed} required votes",
                 *_describe_missing(situation, missing),
                 *([masked_text(device)] if device else []),
                 *([masked_text(tie_cause(view))] if view.tie else []),
             ]
         ),
-        next_step=survivor_advice(config, view, peer) if has_advice and peer else _restore_quorum(missing),
+        next_step=tie.remedy if tie else step,
     )
 
 

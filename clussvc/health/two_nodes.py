@@ -58,6 +58,8 @@ def lost_peer(config: Config, view: LiveView) -> Node | None:
 
 def survivor_advice(config: Config, view: LiveView, peer: Node) -> str:
     """Return how the answering node can continue without ``peer``; see :func:`lost_peer`."""
+    if view.witness_tie:
+        return view.witness_tie.remedy
     if view.tie:
         return (
             f"If fencing does not succeed, power {peer.name} off yourself, then run on this node: "

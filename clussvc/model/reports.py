@@ -13,6 +13,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, unique
 
+from clussvc.model.witness import WitnessTie
+
 
 @unique
 class Severity(Enum):
@@ -354,8 +356,11 @@ def stale(what: str) -> Report:
     return Report(code="stale", status=5023, message=f"Nothing was done: {what}.")
 
 
-def no_quorum(node: str, detail: str) -> Report:
+def no_quorum(node: str, detail: str, tie: WitnessTie | None = None) -> Report:
     """This node has no quorum and cannot change anything."""
+    if tie is not None:
+        message = f"Node {node} has no quorum ({tie.cause}). {tie.remedy} Nothing was changed."
+        return Report(code="no-quorum", status=5050, message=message)
     return Report(
         code="no-quorum",
         status=5050,

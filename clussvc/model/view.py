@@ -8,6 +8,7 @@ from typing import Final
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import HealthFault, NodePhase, ResourceState
+from clussvc.model.witness import WitnessTie
 
 TIE_REMEDY: Final = "Fencing is retried. To continue sooner,"
 """The start of the remedy in ``LiveView.tie``, after fencing has failed."""
@@ -96,6 +97,8 @@ class LiveView:
     """Why this node cannot reach the witness. Empty if it can; None if there is no witness or it was not
     checked yet.
     """
+    witness_tie: WitnessTie | None = None
+    """Set only while this node has no quorum."""
     disk_problem: str | None = None
     """Like ``witness_problem``, for the quorum disk."""
     disks: DisksView = field(default_factory=DisksView)

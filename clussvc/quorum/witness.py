@@ -1,13 +1,16 @@
-"""File share witness client: when a node queries the witness, and how it uses the decision.
+"""Witness client: when a node queries the witness, and how it uses the decision.
 
 The witness is a write-once register on a share. For each voters version it records whose vote is dropped. A node that
 has read the decision accepts a majority of the remaining voters as well as a majority of all voters. Any two such
 majorities share a voter, so it does not matter who has read the decision or when, and nothing depends on timing
 (docs/decisions/tie-breakers.md).
 
-A node queries the witness when it recently exchanged heartbeats with exactly half of the voters, counting itself. The
-preferred half (:mod:`clussvc.quorum.ranking`) queries at once, and the other half later, but before its lease expires.
-An even split is therefore decided for the preferred half, provided that it can reach the witness.
+A node *claims* the tie when its heartbeats make round trips with exactly half of the voters, counting itself. The
+preferred half (:mod:`clussvc.quorum.ranking`) claims at once, and the other half later, but before its lease expires.
+
+A decision is permanent, so a node claims only with evidence that it could use one: since the fault began, the witness
+has answered a read and the rest of its half has acknowledged a heartbeat, and the half can write its disks. The read is
+sent when the first heartbeat is overdue, so it rarely delays the claim. It also collects the outcome of a failed claim.
 
 The witness has the role of an external arbitrator, like Corosync's qdevice.
 """
@@ -20,7 +23,8 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.sites import nodes_in_site
-from clussvc.model.witness import Witness
+from clussvc.model.states import HealthFault
+from clussvc.model.witness import Witness, WitnessTie
 from clussvc.quorum.non_voters import is_non_voter
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision
@@ -35,6 +39,14 @@ RETRY_MS = 250
 
 POLL_MS = 25
 """The same pause for a non-voting node whose lease is running out."""
+
+AUDIT_MS = 5_000
+"""Interval at which the coordinator reads the witness without a tie. A decision from a short fault or a late request
+must reach the log, or it would also decide the next tie.
+"""
+
+OVERDUE_HEARTBEATS = 1.5
+"""Intervals after which one heartbeat is missing."""
 
 SILENT_HEARTBEATS = 2.2
 """Intervals of silence after which a voter counts as being in the other partition. Two heartbeats are then missing."""
@@ -87,6 +99,14 @@ class WitnessClient:
         self._pending: QueryWitness | None = None
         self._retry_ms = 0
         self._not_before_ms = now_ms + FIRST_WAIT_MS
+        self._audit_ms = now_ms + AUDIT_MS
+        self._answered_ms: int | None = None
+        """When the witness last answered during the current fault; None if it has failed to since."""
+        self._has_failed = False
+        """Whether the last query failed."""
+        self._has_claimed = False
+        """Whether the outcome of a claim is unknown."""
+        self._tie: WitnessTie | None = None
         self.next_ms: int | None = None
         """When to re-evaluate even if no event occurs."""
 
@@ -102,10 +122,21 @@ class WitnessClient:
         dropped = self.dropped(config)
         return (voters,) if dropped is None else (voters, voters - {dropped})
 
+    def tie(self, config: Config | None, table: HeartbeatTable, now_ms: int) -> WitnessTie | None:
+        """Return why the witness gives this node no quorum; None if there is no tie or the witness is unreachable."""
+        if config is None or not config.witness.configured:
+            return None
+        if (dropped := self.dropped(config)) is not None:
+            return WitnessTie.LOST if dropped == self._node or table.lease_until_ms(dropped) > now_ms else None
+        return None if self._has_failed and not self._has_claimed else self._tie
+
     def record_answer(self, event: WitnessAnswered, now_ms: int) -> WitnessDecision | None:
         """Record the result of a query, and return the decision if it is new."""
         self._pending = None
-        self._retry_ms = now_ms + RETRY_MS
+        self._retry_ms, self._audit_ms = now_ms + RETRY_MS, now_ms + AUDIT_MS
+        self._has_failed = bool(event.problem)
+        self._has_claimed &= self._has_failed
+        self._answered_ms = None if self._has_failed else now_ms
         decision = event.decision
         if decision is None or (self.decision is not None and decision.version <= self.decision.version):
             return None
@@ -120,13 +151,15 @@ class WitnessClient:
         leader: NodeId | None,
         until_ms: int,
         now_ms: int,
-        has_lost_clients: bool = False,
+        goes_last: bool = False,
+        is_writable: bool = True,
     ) -> QueryWitness | None:
         """Return the query that is due now, if any.
 
         ``until_ms`` is the expiry of this node's quorum lease. ``leader`` is the Raft leader, which may be this node.
+        ``goes_last`` is true if this node could not serve clients at present, and ``is_writable`` is about its disk.
         """
-        self.next_ms = None
+        self.next_ms = self._tie = None
         if config is None or not config.witness.configured or not config.witness.opened:
             return None
         # Query even a closed witness, because its virtual voter may still be in the log.
@@ -134,34 +167,77 @@ class WitnessClient:
         if self.decision is not None and self.decision.version >= version:
             return None
         holds = until_ms > now_ms
-        drop = None
-        at_ms = self._not_before_ms
-        if config.witness_open:
-            partition = self._partition(config, table, now_ms)
-            if 2 * len(partition) == len(config.voters):
-                drop = max(config.voters - partition)
-            if holds and drop is not None:
-                first = self._is_preferred(config, table, partition, leader, now_ms)
-                at_ms = now_ms if first else self._second_query_ms(config, table, partition, until_ms)
-            if drop is not None:
-                at_ms = max(at_ms, self._after_preferred_site_ms(config, table, partition))
-            if drop is not None and has_lost_clients:
-                at_ms = max(at_ms, self._after_other_half_ms(config, table, partition))
-        if holds and drop is None:
-            return None
-        retry_ms = self._retry_ms
+        partition = self._partition(config, table, now_ms) if config.witness_open else config.voters
+        is_tie = 2 * len(partition) == len(config.voters)
+        drop = at_ms = None
         if self._node in config.nodes and is_non_voter(config.nodes[self._node]):
             # A non-voting node never decides a tie. It polls for its half's decision before its own lease expires.
-            drop, retry_ms = None, retry_ms - (RETRY_MS - POLL_MS if holds else 0)
-        at_ms = max(at_ms, retry_ms)
-        if now_ms < at_ms:
-            self.next_ms = min(at_ms, self.next_ms) if self.next_ms is not None else at_ms
+            if holds and is_tie:
+                at_ms = self._retry_ms - RETRY_MS + POLL_MS
+        elif is_tie and not self._disks_allow_claim(config, table, partition, is_writable=is_writable, holds=holds):
+            self._tie = WitnessTie.UNWRITABLE
+        elif is_tie or (holds and config.witness_open and self._expects_tie(config, table, partition, now_ms)):
+            self._tie = WitnessTie.WAITING
+            if not self._reaches_witness(config, now_ms):
+                at_ms = self._retry_ms if self._has_failed else now_ms
+            elif is_tie and self._half_is_connected(config, table, partition):
+                drop = max(config.voters - partition)
+                at_ms = self._after_preferred_site_ms(config, table, partition)
+                if holds and not self._is_preferred(config, table, partition, leader, now_ms):
+                    at_ms = max(at_ms, self._second_query_ms(config, table, partition, until_ms))
+                if goes_last:
+                    at_ms = max(at_ms, self._after_other_half_ms(config, table, partition))
+        else:
+            self._answered_ms = None
+            if holds and config.witness_open and leader == self._node:
+                at_ms = self._audit_ms
+        if not holds:
+            at_ms = max(self._not_before_ms, self._retry_ms if at_ms is None else at_ms)
+        if at_ms is None or not self._is_due(at_ms, now_ms) or self._pending is not None:
             return None
-        query = QueryWitness(witness=config.witness, version=version, voters=config.voters, drop=drop)
-        if self._pending is not None:
-            return None
-        self._pending = query
-        return query
+        self._has_claimed |= drop is not None
+        self._pending = QueryWitness(witness=config.witness, version=version, voters=config.voters, drop=drop)
+        return self._pending
+
+    def _is_due(self, at_ms: int, now_ms: int) -> bool:
+        """Return whether a time has come. If not, make sure that ``next_ms`` is no later."""
+        if now_ms < at_ms and (self.next_ms is None or at_ms < self.next_ms):
+            self.next_ms = at_ms
+        return now_ms >= at_ms
+
+    def _expects_tie(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], now_ms: int) -> bool:
+        """Return whether a heartbeat is missing, in either direction, for at least half of the voters."""
+        overdue_ms = int(OVERDUE_HEARTBEATS * config.timing.heartbeat_interval_ms)
+        punctual = len(partition)
+        for voter in partition - {self._node}:
+            heartbeat, quiet_ms = table.last(voter), table.quiet_from_ms(voter)
+            assert heartbeat is not None
+            assert quiet_ms is not None
+            if self._is_due(quiet_ms + overdue_ms, now_ms) or not heartbeat.receives(self._node, overdue_ms):
+                punctual -= 1
+        return 2 * punctual <= len(config.voters)
+
+    def _reaches_witness(self, config: Config, now_ms: int) -> bool:
+        """Return whether an answer of the witness has arrived during this fault, and within the last lease."""
+        return self._answered_ms is not None and now_ms - self._answered_ms <= config.timing.lease_ms
+
+    def _half_is_connected(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> bool:
+        """Return whether this half has made round trips since those with the other half ended.
+
+        A node that loses all its links notices them one by one, and for a moment seems to be in a half.
+        """
+        ended_ms = max(table.lease_until_ms(voter) for voter in config.voters - partition)
+        later_ms = ended_ms + OVERDUE_HEARTBEATS * config.timing.heartbeat_interval_ms
+        return all(table.lease_until_ms(voter) > later_ms for voter in partition - {self._node})
+
+    def _disks_allow_claim(
+        self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], *, is_writable: bool, holds: bool
+    ) -> bool:
+        """Return whether this half could commit. If neither half could, a claim still keeps the groups running."""
+        if is_writable and not any(_is_unwritable(table, voter) for voter in partition):
+            return True
+        others = config.voters - partition
+        return holds and any(_is_unwritable(table, voter) or not config.nodes[voter].up for voter in others)
 
     def _partition(self, config: Config, table: HeartbeatTable, now_ms: int) -> frozenset[NodeId]:
         """Return the voters, including this node, that recently exchanged heartbeats with it. Also update
@@ -175,10 +251,8 @@ class WitnessClient:
                 continue
             silent_at_ms = quiet_ms + int(SILENT_HEARTBEATS * timing.heartbeat_interval_ms)
             short_at_ms = table.lease_until_ms(voter) - int(LEASE_SHARE * timing.lease_ms)
-            off_ms = min(silent_at_ms, short_at_ms)
-            if off_ms > now_ms:
+            if not self._is_due(min(silent_at_ms, short_at_ms), now_ms):
                 partition.add(voter)
-                self.next_ms = off_ms if self.next_ms is None else min(self.next_ms, off_ms)
         return frozenset(partition)
 
     def _is_preferred(
@@ -197,20 +271,34 @@ class WitnessClient:
         preferred = nodes_in_site(config, config.preferred_site) & config.voters
         if not preferred or preferred & partition:
             return 0
-        quiet = [quiet_ms for each in preferred if (quiet_ms := table.quiet_from_ms(each)) is not None]
-        return max(quiet, default=0) + int(OTHER_SITE_HEARTBEATS * config.timing.heartbeat_interval_ms)
+        wait_ms = int(OTHER_SITE_HEARTBEATS * config.timing.heartbeat_interval_ms)
+        return self._last_contact_ms(config, table, preferred) + wait_ms
 
-    @staticmethod
-    def _after_other_half_ms(config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> int:
-        """Return when the other half has queried the witness, whatever its rank."""
-        quiet = [quiet_ms for each in config.voters - partition if (quiet_ms := table.quiet_from_ms(each)) is not None]
-        return max(quiet, default=0) + config.timing.lease_ms + config.timing.heartbeat_interval_ms
+    def _after_other_half_ms(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> int:
+        """Return when the other half has claimed the tie, whatever its rank."""
+        contact_ms = self._last_contact_ms(config, table, config.voters - partition)
+        return max(contact_ms, self._not_before_ms) + config.timing.lease_ms + config.timing.heartbeat_interval_ms
 
     def _second_query_ms(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], until_ms: int
     ) -> int:
         """Return when to query although the other half is preferred."""
         timing = config.timing
-        quiet = [quiet_ms for each in config.voters - partition if (quiet_ms := table.quiet_from_ms(each)) is not None]
+        contact_ms = self._last_contact_ms(config, table, config.voters - partition)
         wait_ms = max(int(SECOND_HEARTBEATS * timing.heartbeat_interval_ms), timing.lease_ms // 2)
-        return min(max(quiet, default=0) + wait_ms, until_ms - int(LEASE_SHARE * timing.lease_ms))
+        return min(contact_ms + wait_ms, until_ms - int(LEASE_SHARE * timing.lease_ms))
+
+    def _last_contact_ms(self, config: Config, table: HeartbeatTable, voters: frozenset[NodeId]) -> int:
+        """Return when the last round trip with any of these voters ended. Their heartbeats may still be arriving."""
+        timing, latest_ms = config.timing, 0
+        for voter in voters:
+            heartbeat, limit_ms = table.last(voter), table.lease_until_ms(voter)
+            if heartbeat and not heartbeat.receives(self._node, int(SILENT_HEARTBEATS * timing.heartbeat_interval_ms)):
+                limit_ms -= timing.lease_ms - timing.heartbeat_interval_ms
+            latest_ms = max(latest_ms, min(table.quiet_from_ms(voter) or 0, limit_ms))
+        return latest_ms
+
+
+def _is_unwritable(table: HeartbeatTable, node: NodeId) -> bool:
+    heartbeat = table.last(node)
+    return heartbeat is not None and heartbeat.fault in (HealthFault.UNWRITABLE, HealthFault.STUCK)

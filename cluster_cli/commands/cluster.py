@@ -275,6 +275,10 @@ def _tie_breakers(data: Any) -> list[tuple[str, object]]:
 
 
 def _witness_state(data: Any) -> str:
+    if data.get("witness_tie") == "lost":
+        return f"has decided against {data['asked_node']}"
+    if data.get("witness_tie") == "waiting":
+        return f"is deciding: {data['asked_node']} waits for its answer"
     if len(data["voters"]) % 2:
         return "not needed with an odd number of votes"
     seen_by = data.get("seen_by", {})

@@ -122,6 +122,8 @@ class Scenario:
     parallel: tuple[tuple[int, int], ...] = ()
     """For each parallel group, its number of resources and its initial MaxInstances."""
     witness: bool = False
+    tie_story: Callable[[World], None] | None = None
+    """Scripted faults and expectations that run once the witness is open."""
     dynamic_votes: bool = False
     tie_fencing: bool = False
     copies: bool = False
@@ -319,6 +321,8 @@ class _ScenarioRunner:
             assert world.do(SetClusterProperties(common={"DynamicVotes": 1})) is None
         if self._scenario.witness:
             world.choose_witness(limit_ms=60_000 * self._factor)
+        if self._scenario.tie_story is not None:
+            self._scenario.tie_story(world)
         if self._scenario.tie_fencing:
             choose_fencing(world, delay_s=1, limit_ms=60_000 * self._factor)
         if (self._scenario.fence_devices or self._scenario.tie_fencing) and world.level >= 3:

@@ -34,6 +34,7 @@ KNOWN_SEEDS = {
     "cloned disk taken over": 3,
     "rival owner followed": 1,
     "virtual voter confirms all": 11,
+    "claim without a round trip": 1,
     "rebooted node breaks the tie": 1,
     "tie open for a new process": 1,
     "unhealthy node stays": 1,

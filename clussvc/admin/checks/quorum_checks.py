@@ -147,7 +147,7 @@ def refusal_without_quorum(access: ClusterAccess) -> Report | None:
     view = access.view()
     if view.holds_quorum and view.phase in (NodePhase.MEMBER, NodePhase.STOPPING):
         return None
-    return reports.no_quorum(access.config().node_name(view.node), view.note)
+    return reports.no_quorum(access.config().node_name(view.node), view.note, view.witness_tie)
 
 
 def unreachable_node(access: ClusterAccess) -> str:

@@ -76,6 +76,12 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     reason = f" ({masked_text(view.note)})" if view.note not in ("", f"it is {phase}", "it is stopping") else ""
     if view.tie:
         reason = " (it is breaking a tie; see 'cluster status')"
+    if view.witness_tie:
+        name = config.node_name(view.node)
+        return [
+            f"Node {name} is not an active member of the cluster: {view.witness_tie.cause}. "
+            "This output may be out of date."
+        ]
     if view.holds_quorum:
         return [f"Node {config.node_name(view.node)} is {phase}{reason}."]
     return [
@@ -155,6 +161,7 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
         "witness_open": config.witness_open and config.witness.configured,
         "fencing_tie_breaker": _fencing_state(config),
         "warnings": [view.tie] if view.tie else tie_warnings(config),
+        "witness_tie": view.witness_tie.value if view.witness_tie else "",
         "witness_trouble": view.witness_problem,
         "asked_node": config.node_name(view.node),
         "votes_needed": view.votes_needed,

@@ -47,7 +47,7 @@ class Storage:
             sync_directory(self._root)
         else:
             _require_identity(directory)
-        created = _link_new_file(directory / name, content)
+        created = not (directory / name).exists() and _link_new_file(directory / name, content)
         sync_directory(directory)
         _require_identity(directory)
         return created

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from clussvc.core.events import Event, WitnessChecked
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 CHECK_S = 5.0
 """Interval between checks, and how long a stop waits for a hung share."""
 
+CLAIM_S = 1.0
+"""How long after a request a share is not checked, because a claim may follow and would have to wait."""
 
 PREPARE_S = 10.0
 """How long an administrator waits for an unresponsive share."""
@@ -126,18 +129,21 @@ class WitnessManager:
         while True:
             with self._wake:
                 if not (self._stopping or self._request or self._check_now):
-                    self._wake.wait(CHECK_S)
+                    self._wake.wait(min(CHECK_S, max(CLAIM_S, due_s - time.monotonic())))
                 if self._stopping:
                     return
                 request, self._request, self._check_now = self._request, None, False
                 witness = self._witness
             if request is not None:
-                self._answer(request)
+                with self._reporting_delay(request.witness):
+                    self._answer(request)
             if witness is None:
+                due_s = time.monotonic() + CHECK_S
                 self._close()
             elif not is_store_url(witness.path):
                 if request is None:
                     self._notify(self._timed_check(witness))
+                    due_s = time.monotonic() + CHECK_S
             elif request is None or time.monotonic() >= due_s:
                 # A node without quorum keeps querying, and must still report why the witness does not help.
                 due_s = time.monotonic() + CHECK_S
@@ -201,20 +207,25 @@ class WitnessManager:
         problem = self._check(witness)
         return WitnessChecked(problem=problem, response_ms=0 if problem else round(1000 * (time.monotonic() - began_s)))
 
-    def _check(self, witness: Witness) -> str:
-        # A dead file server may block this thread for minutes, and the witness must not be shown as reachable
-        # meanwhile.
+    @contextmanager
+    def _reporting_delay(self, witness: Witness) -> Iterator[None]:
+        """Report the witness as unreachable if the block hangs, as it may for minutes on a dead file server."""
         late = WitnessChecked(problem=f"{witness.path} has not responded for {CHECK_S:.0f} s")
         alarm = threading.Timer(CHECK_S, self._notify, (late,))
         alarm.daemon = True
         alarm.start()
         try:
-            access = self._open(witness)
-            access.check()
-            if self._known is not None and self._known[0] == witness.token and access.restore(self._known[1]):
-                return "it was restored from a backup and had lost a decision, which this node has written again"
-        except ClusterError as error:
-            return error.message
+            yield
         finally:
             alarm.cancel()
+
+    def _check(self, witness: Witness) -> str:
+        try:
+            with self._reporting_delay(witness):
+                access = self._open(witness)
+                access.check()
+                if self._known is not None and self._known[0] == witness.token and access.restore(self._known[1]):
+                    return "it was restored from a backup and had lost a decision, which this node has written again"
+        except ClusterError as error:
+            return error.message
         return ""

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 LATE_MS_MAX = 5_000
 """The longest time after its answer at which a request may still take effect."""
+TIMEOUT_MS = 2_500
+"""When a node stops waiting for an answer that was lost or is slow."""
 
 
 class SharedWitness:
@@ -28,6 +30,10 @@ class SharedWitness:
         self.decisions: dict[int, WitnessDecision] = {}
         """The decisions on the share, by voters version."""
         self.cut_off: set[NodeId] = set()
+        self.answers_lost: set[NodeId] = set()
+        """The nodes whose requests arrive, but that receive no answers."""
+        self.slow_writes = False
+        """Whether every claim takes effect, but is answered too late."""
         self.stalled_until_us: dict[NodeId, int] = {}
         self.failing = 0.0
         """The share of requests that fail."""
@@ -39,6 +45,8 @@ class SharedWitness:
     def clear_faults(self) -> None:
         """End all faults."""
         self.cut_off.clear()
+        self.answers_lost.clear()
+        self.slow_writes = False
         self.stalled_until_us.clear()
         self.failing = self.slow_ms = 0.0
 
@@ -55,6 +63,12 @@ class SharedWitness:
         fate = rng.random()
 
         def answer() -> None:
+            if machine.id in self.answers_lost or (self.slow_writes and query.drop is not None):
+                self._write(query)
+                reply = WitnessAnswered(version=query.version, decision=None, problem="it has not responded")
+                if machine.generation == generation:
+                    world.post_later(machine, TIMEOUT_MS, reply)
+                return
             if fails:
                 # The request may still reach the share.
                 if fate < 0.5:

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from clussvc.consensus.raft.protocol.leader import RaftLeader
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.settings import LAN
+from clussvc.quorum import witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import WitnessAnswered, WitnessClient
 from tests.simulation.faults.steps import WITNESS_KINDS
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
+from tests.simulation.run import Scenario
+from tests.simulation.ties import lasting_faults
+from tests.simulation.world import World
 
 _HALVES = {"half lost": 3.0, "isolation": 1.0, "one-way cut": 0.5, "crash": 1.0, "administration": 3.0}
 _ALL = dict.fromkeys(WITNESS_KINDS, 1.0) | _HALVES
@@ -37,7 +43,58 @@ def _match_without_majority(leadership: RaftLeader, synced: int) -> int:
     return synced
 
 
+def _never_read_back(watch: WitnessClient, event: WitnessAnswered, now_ms: int) -> WitnessDecision | None:
+    return _answered(watch, replace(event, problem=""), now_ms)
+
+
+def _wasted_tie(
+    name: str, description: str, change: tuple[object, str, object], story: Callable[[World], None], nodes: int = 2
+) -> Mutation:
+    """Return a mutation after which nobody serves while the fault of a story lasts."""
+    scenario = Scenario(seed=0, nodes=nodes, log="raft", timing=LAN, compaction_entries=1_000, steps=(), groups=())
+    return Mutation(
+        name=name,
+        breaks="ties",
+        description=description,
+        caught_as=frozenset({"liveness"}),
+        broken=broken_by(change),
+        scenario=lambda seed: replace(scenario, seed=seed, witness=True, tie_story=story),
+        seeds_max=20,
+    )
+
+
 WITNESS_MUTATIONS: tuple[Mutation, ...] = (
+    _wasted_tie(
+        "claim without a round trip",
+        "A node claims a tie although it receives no answers from the witness.",
+        (WitnessClient, "_reaches_witness", lambda *_: True),
+        lasting_faults.deaf_node,
+    ),
+    _wasted_tie(
+        "claim never read back",
+        "A claim with an unknown outcome is only repeated.",
+        (WitnessClient, "record_answer", _never_read_back),
+        lasting_faults.slow_witness,
+    ),
+    _wasted_tie(
+        "claim with a full disk",
+        "A node that cannot write the log claims a tie.",
+        (WitnessClient, "_disks_allow_claim", lambda *_, **__: True),
+        lasting_faults.full_disk,
+    ),
+    _wasted_tie(
+        "claim for a broken half",
+        "A node claims a tie before it has noticed the loss of its last link.",
+        (WitnessClient, "_half_is_connected", lambda *_: True),
+        lasting_faults.broken_half,
+        nodes=4,
+    ),
+    _wasted_tie(
+        "decision never collected",
+        "The coordinator reads the witness only in a tie, so an old decision settles the next one.",
+        (witness, "AUDIT_MS", 10**9),
+        lasting_faults.short_gap,
+    ),
     Mutation(
         name="witness answer ignored",
         breaks="R2",

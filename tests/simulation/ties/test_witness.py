@@ -10,6 +10,7 @@ from clussvc.global_update.updates import CreateGroup, SetClusterProperties, Set
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.quorum import QuorumKind
 from clussvc.quorum.majority import votes_needed
+from clussvc.quorum.witness import AUDIT_MS
 from tests.simulation.world import World
 
 
@@ -154,13 +155,14 @@ def test_node_that_starts_alone_waits_for_its_peer_before_using_the_witness(two:
     recover(two)
 
 
-def test_witness_is_not_queried_while_all_nodes_are_up(two: World) -> None:
+def test_witness_is_only_audited_while_all_nodes_are_up(two: World) -> None:
     asked = two.witness.asked
     for number in range(20):
         create(two, f"busy-{number}", on="n1")
-    two.run_for(10_000)
+    two.run_for(2 * AUDIT_MS)
 
-    assert two.witness.asked == asked
+    assert two.witness.asked <= asked + 3
+    assert not two.witness.decisions
 
 
 def test_witness_decides_an_even_partition_of_four_nodes(four: World) -> None:

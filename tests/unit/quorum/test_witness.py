@@ -55,6 +55,15 @@ class WitnessHarness:
         return max(self.me.quorum_until_ms(each, self.now_ms) for each in sets)
 
     def ask(self) -> QueryWitness | None:
+        """Return the next query. While N1 has quorum or is in a tie, the witness answers its reads at once."""
+        query = self.next_query()
+        is_tie = self.watch._tie is not None
+        if query is not None and query.drop is None and (is_tie or self.until_ms > self.now_ms):
+            self.watch.record_answer(WitnessAnswered(version=query.version, decision=None), self.now_ms)
+            return self.next_query()
+        return query
+
+    def next_query(self) -> QueryWitness | None:
         return self.watch.next_query(
             self.config, self.me, leader=self.leader, until_ms=self.until_ms, now_ms=self.now_ms
         )
@@ -82,7 +91,18 @@ class WitnessHarness:
         raise AssertionError("it never asked")
 
 
-def test_no_query_while_all_voters_are_reachable() -> None:
+def test_the_witness_is_read_before_the_claim_is_due_and_must_answer() -> None:
+    harness = WitnessHarness(N2)
+    harness.now_ms += 2 * BEAT_MS
+    for problem in ("it hangs", "it hangs", ""):
+        assert harness.next_query().drop is None
+        harness.watch.record_answer(WitnessAnswered(version=3, decision=None, problem=problem), harness.now_ms)
+        harness.now_ms += RETRY_MS
+
+    assert harness.next_query().drop == N2
+
+
+def test_no_claim_while_all_voters_are_reachable() -> None:
     assert WitnessHarness(N2).hear(N2, for_ms=5_000) is None
 
 

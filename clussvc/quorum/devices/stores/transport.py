@@ -5,6 +5,7 @@ that fails or is late on such a connection is therefore sent again on a new one,
 safe because every request either reads, or creates an object only if it is absent.
 
 Each attempt runs in its own thread, so that the deadline also covers name resolution and a response that trickles in.
+A missed deadline doubles the following ones, or a slow server's responses would never be collected.
 """
 
 from __future__ import annotations
@@ -30,6 +31,9 @@ from clussvc.quorum.devices.stores.connecting import connect_to_any
 
 TIMEOUT_S: Final = 2.5
 """Default deadline of one request, including its second attempt."""
+TIMEOUT_FACTOR_MAX: Final = 16
+SLOW_S: Final = 300.0
+"""How long deadlines stay extended after one was missed."""
 SECOND_ATTEMPT_S_MIN: Final = 0.05
 SECOND_ATTEMPT_FACTOR: Final = 3
 """A request is late after this multiple of the previous response time for its method."""
@@ -74,6 +78,7 @@ class Transport:
         """With a ``fingerprint`` (SHA-256), only that certificate is accepted, whatever its names and dates."""
         self._location, self._fingerprint = location, fingerprint
         self._timeout_s = timeout_s or TIMEOUT_S
+        self._extended_s = self._extended_until_s = 0.0
         self._lock = threading.Lock()
         self._idle: list[http.client.HTTPConnection] = []
         self._closed = False
@@ -84,7 +89,8 @@ class Transport:
         """Send a request. Raises ClusterError(``witness-lost``), after which the request may still take effect."""
         results: queue.SimpleQueue[HttpResponse | ClusterError] = queue.SimpleQueue()
         started_s = time.monotonic()
-        deadline_s = started_s + self._timeout_s
+        timeout_s = self._extended_s if started_s < self._extended_until_s else self._timeout_s
+        deadline_s = started_s + timeout_s
         with self._lock:
             attempts = [_Attempt(self._idle.pop() if self._idle else None)]
         late_s = max(SECOND_ATTEMPT_S_MIN, SECOND_ATTEMPT_FACTOR * self._previous_s.get(request.method, 0))
@@ -101,6 +107,8 @@ class Transport:
                         return result
                     failures.append(result)
                 if time.monotonic() >= deadline_s:
+                    self._extended_s = min(2 * timeout_s, TIMEOUT_FACTOR_MAX * self._timeout_s)
+                    self._extended_until_s = deadline_s + SLOW_S
                     raise self._timed_out()
                 if len(attempts) == 1:
                     attempts.append(_Attempt(None))
@@ -187,6 +195,8 @@ class Transport:
                     "has a certificate that does not match the credential; check the address, "
                     "or set the witness again with a new credential"
                 )
+        # Connecting keeps the short timeout, so that the end of an outage is noticed soon.
+        sock.settimeout(TIMEOUT_FACTOR_MAX * self._timeout_s)
         connection = http.client.HTTPConnection(location.host, location.port)
         # Without this, the library would reconnect by itself, and without TLS.
         connection.sock, connection.auto_open = sock, 0

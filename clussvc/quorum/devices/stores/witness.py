@@ -67,9 +67,9 @@ class StoreWitness:
         """Return the decision for a version, if any. Raises ClusterError(``witness-lost``, ``witness-damaged``)."""
         self._require_conditions()
         content = self._store.read(decision_name(version))
-        self._confirm()
         if content is None:
             return None
+        self._confirm()
         decision = decision_of(decode_record(content))
         if decision is None or decision.version != version:
             raise self._error(

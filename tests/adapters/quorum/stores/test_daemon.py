@@ -89,6 +89,9 @@ def test_nothing_is_reported_before_the_file_and_its_directory_are_synced(daemon
     daemon.open().read(7)
     assert [(True, True)] == synced[2:]
 
+    daemon.open().decide(DROP_1)
+    assert {(True, True)} == set(synced[3:])
+
 
 def test_a_failed_sync_decides_nothing(daemon, monkeypatch):
     def fail(file):

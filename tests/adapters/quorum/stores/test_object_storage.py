@@ -3,7 +3,8 @@
 import itertools
 import queue
 import threading
-from contextlib import closing
+import time
+from contextlib import closing, suppress
 from dataclasses import replace
 
 import pytest
@@ -21,6 +22,7 @@ from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness
 from clussvc.service.workers.witness import WitnessManager
 from tests.adapters.quorum.stores.fake_store import FakeStore, error
+from tests.waiting import wait_until
 
 KEY = "identifier:very-secret"
 TOKEN = "0123456789abcdef"
@@ -197,6 +199,18 @@ def test_a_put_whose_response_is_lost_still_decides(store, witness):
 
     assert DROP_2 == witness.decide(DROP_2)
     assert 2 == sum(each.method == "PUT" and "decision" in each.target for each in store.requests)
+
+
+def test_a_store_that_is_slower_than_the_deadline_is_given_longer(store, witness, monkeypatch):
+    monkeypatch.setattr(transport, "TIMEOUT_S", 0.2)
+    store.intercept = lambda request: time.sleep(0.3)
+
+    def decides():
+        with suppress(ClusterError):
+            return DROP_2 == impatient.decide(DROP_2)
+
+    with closing(StoreWitness(Witness(path=store.url, token=TOKEN), "c", KEY)) as impatient:
+        wait_until(decides, "the decision is collected")
 
 
 def test_a_silently_dead_connection_is_not_waited_for(store, witness, monkeypatch):

@@ -64,12 +64,14 @@ function figures({ cluster, health }, details) {
   );
 }
 
-function witnessText({ witness, witness_open: isOpen, voters, seen_by: problems = {} }) {
+function witnessText({ witness, witness_open: isOpen, witness_tie: tie, voters, seen_by: problems = {} }) {
   if (!witness) return none();
   const failing = voters.filter((node) => problems[node]);
   let state = isOpen ? "Breaks a tie" : "Waiting";
   if (failing.length) state = `${failing.join(", ")} cannot use it`;
   if (voters.length % 2) state = "Not needed with an odd number of votes";
+  if (tie === "lost") state = "Has decided against this node";
+  if (tie === "waiting") state = "This node waits for its answer";
   return [h("span.mono", witness), h("div.muted", state)];
 }
 
