@@ -105,6 +105,7 @@ nav:
           - how-to/two-sites.md
           - how-to/fencing.md
           - how-to/networks.md
+          - how-to/physical-networks.md
           - how-to/reset-connections.md
           - how-to/probe-port.md
           - how-to/bgp.md

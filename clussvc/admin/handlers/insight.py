@@ -29,6 +29,7 @@ from clussvc.health.report import cluster_report
 from clussvc.insight import findings, operations, past, patterns, present
 from clussvc.insight.findings import Finding
 from clussvc.insight.health_findings import describe_cluster, with_problems
+from clussvc.insight.host.link_timers import link_timer_findings
 from clussvc.insight.host.report import host_findings
 from clussvc.insight.network_loss import describe_network
 from clussvc.insight.network_paths import path_findings
@@ -306,6 +307,7 @@ class InsightHandler(Handler):
             request = {"topic": "machine", "devices": self.caller.role is Role.ADMINISTRATOR}
             machines = self.access.inquire(request)
             found += [*findings.node_findings(self.config, machines), *timing_findings(self.config, machines)]
+            found += link_timer_findings(self.config, machines)
             found += quorum_checks.device_findings(self.access, may_write=self.caller.role is Role.ADMINISTRATOR)
             config = quorum_checks.config_with_access(self.access)
             checked = with_answers(self.access, config, config.groups, ready).config

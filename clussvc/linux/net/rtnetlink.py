@@ -11,6 +11,7 @@ import errno
 import ipaddress
 import socket
 import struct
+import sys
 from dataclasses import dataclass
 from typing import Final
 
@@ -26,6 +27,7 @@ _RTM_NEWADDR, _RTM_DELADDR, _RTM_GETADDR = 20, 21, 22
 _RTM_GETROUTE, _RTN_LOCAL = 26, 2
 _RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_PREFSRC = 1, 4, 5, 7
 _IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_LINKINFO = 1, 3, 18
+_IFLA_LINK, _IFLA_MASTER, _IFLA_LINK_NETNSID = 5, 10, 37
 _IFLA_INFO_KIND, _IFLA_INFO_DATA = 1, 2
 _IFA_ADDRESS, _IFA_LOCAL, _IFA_BROADCAST, _IFA_CACHEINFO, _IFA_FLAGS = 1, 2, 4, 6, 8
 _IFA_F_SECONDARY, _IFA_F_DADFAILED = 0x01, 0x08
@@ -63,6 +65,10 @@ class Link:
     flags: int
     hardware: bytes
     """The hardware address, six bytes on Ethernet."""
+    master: int = 0
+    """The index of the bond or bridge that it is a port of, or 0."""
+    parent: int = 0
+    """The index of the interface in this namespace that it is built on, as a VLAN is, or 0."""
 
     @property
     def works(self) -> bool:
@@ -122,7 +128,12 @@ def links() -> list[Link]:
             _, _, index, flags, _ = _LINK.unpack_from(body)
             attributes = netlink.attributes(body[_LINK.size :])
             name = attributes.get(_IFLA_IFNAME, b"").rstrip(b"\0").decode()
-            found.append(Link(index=index, name=name, flags=flags, hardware=attributes.get(_IFLA_ADDRESS, b"")))
+            master, parent = (
+                int.from_bytes(attributes.get(key, b""), sys.byteorder) for key in (_IFLA_MASTER, _IFLA_LINK)
+            )
+            parent = 0 if _IFLA_LINK_NETNSID in attributes else parent
+            hardware = attributes.get(_IFLA_ADDRESS, b"")
+            found.append(Link(index=index, name=name, flags=flags, hardware=hardware, master=master, parent=parent))
     return found
 
 

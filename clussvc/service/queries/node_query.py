@@ -53,6 +53,7 @@ from clussvc.groups.providers import readiness_values
 from clussvc.health.observed import was_stopped
 from clussvc.insight.network_paths import paths_from
 from clussvc.linux import archives
+from clussvc.linux.net.link_timers import link_timer_facts
 from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.reserved_disks import reports_reservations
 from clussvc.linux.syscalls import boottime_s
@@ -203,6 +204,7 @@ class NodeQueries:
         multipath = self._access.config().level >= MULTIPATH_LEVEL
         return {
             **inventory(self._node_config.run),
+            **link_timer_facts(self._node_config.addresses),
             "disks": {each: reports_reservations(each, multipath=multipath) for each in disks},
             "lost_paths": self._lost_paths(),
             "self_fence": bool(self._node_config.self_fence),
