@@ -103,7 +103,7 @@ def test_a_decision_that_a_restore_removed_is_written_again(witness: Witness) ->
     keeper = WitnessManager("c", WRITER, told.put)
     keeper.watch(witness)
     try:
-        assert told.get(timeout=10) == WitnessChecked(problem="")
+        assert told.get(timeout=10).problem == ""
         keeper.submit(QueryWitness(witness=witness, version=3, voters=frozenset(map(NodeId, (1, 2))), drop=NodeId(2)))
         answer = told.get(timeout=10)
         assert isinstance(answer, WitnessAnswered) and answer.decision is not None
