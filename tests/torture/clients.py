@@ -41,7 +41,7 @@ READ_FIRST_SHARE: Final = 0.7
 MOVE_PAUSE_S: Final = (1.0, 4.0)
 """The range of pauses between the administrator's moves."""
 
-NO_EFFECT_CODES: Final = frozenset({*UNREACHABLE, "no-quorum", "limit-reached"})
+NO_EFFECT_CODES: Final = frozenset({*UNREACHABLE, "no-quorum", "limit-reached", "disk-full"})
 """The error codes that guarantee that this attempt changed nothing."""
 MOVE_REFUSALS: Final = frozenset(
     {

@@ -23,7 +23,7 @@ from sqlalchemy import Engine, NullPool, Table, create_engine, event, inspect, s
 from clussvc import codec
 from clussvc.configdb import tables
 from clussvc.configdb.migrations import runner
-from clussvc.configdb.store import SqliteConfigStore
+from clussvc.configdb.store import DatabaseFull, SqliteConfigStore
 from clussvc.global_update.format_versions import LATER_FIELDS
 from clussvc.model.config import Config, FailoverRequest, FenceDevice, Group, JoinToken, Move, Network, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -372,7 +372,7 @@ def test_full_disk_is_a_retryable_error(path: Path) -> None:
         store._writer.rollback()
         store._writer.exec_driver_sql(f"PRAGMA max_page_count = {pages}")
         store._writer.rollback()
-        with pytest.raises(ClusterError, match="full") as caught:
+        with pytest.raises(DatabaseFull, match="full") as caught:
             store.save(2, numbered(1), [entry(2_000 + place, "x" * 2_000) for place in range(50)])
         assert caught.value.code == "database-unusable"
         assert caught.value.retryable

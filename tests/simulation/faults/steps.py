@@ -265,9 +265,10 @@ class FaultInjector:
         self.later(step, lambda: self.world.continue_processes(machine.name))
 
     def disk_full(self, step: Step) -> None:
-        """Make every write fail. The service exits and is restarted repeatedly."""
+        """Fill the disk. Half of the time, its reserved space is almost used up."""
         machine = self.machine(step.picks[0])
         machine.disk.full = True
+        machine.disk.reserve_bytes = 500 if step.picks[1] < 0.5 else 1_000_000
 
         def free() -> None:
             machine.disk.full = False

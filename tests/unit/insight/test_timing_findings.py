@@ -20,6 +20,15 @@ def warnings(config: Config, **facts: int) -> list[str]:
     return [f"{each.text} {each.remedy}" for each in found if each.level == WARNING]
 
 
+def test_a_maximum_lease_that_is_exceeded_or_too_short_is_reported():
+    node = replace(NODE, needed_lease_ms=2_000, needed_lease_because="stalled for 400 ms")
+    (too_short,) = warnings(replace(AUTO, timing=auto_timing(700), maximum_lease_ms=700, nodes={1: node}))
+    (exceeded,) = warnings(replace(FIXED, maximum_lease_ms=300))
+
+    assert "MaximumLease=2000" in str(too_short)
+    assert "only to the profile auto" in str(exceeded)
+
+
 def test_a_tolerated_stall_or_an_earlier_release_causes_no_warning():
     assert warnings(FIXED, worst_stall_ms=tolerated_pause_ms(LAN)) == warnings(FIXED) == []
 

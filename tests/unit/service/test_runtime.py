@@ -11,6 +11,7 @@ from unittest import mock
 
 import pytest
 
+from clussvc.configdb.store import DatabaseFull
 from clussvc.core.actions import StopService
 from clussvc.core.events import CommandArrived, Committed, Tick
 from clussvc.global_update.updates import SetClusterProperties
@@ -53,6 +54,18 @@ class SlowStore:
 
     def close(self) -> None:
         pass
+
+
+def test_a_save_waits_for_space_without_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtime, "SAVE_PAUSE_S", 0)
+    store = SlowStore(*[DatabaseFull("database-unusable", "full", retryable=True)] * 2 * runtime.SAVE_ATTEMPTS_MAX)
+    failures: list[str] = []
+    writer = HistoryWriter(store, failures.append)
+    writer.add(1, CONFIG, [entry(1)])
+    wait_until(lambda: store.saved or failures, "the save ends")
+    writer.close()
+
+    assert (store.saved, failures) == ([(1, [1])], [])
 
 
 def test_the_inbox_returns_events_in_order_and_in_batches() -> None:
