@@ -2,8 +2,9 @@
 
 Five machines, each in its own namespaces, form a cluster. Clients read and change registers and lists through Pyro5 on
 any node. An administrator moves other groups, each with a resource that records when it is online. Meanwhile services
-are killed and frozen, machines crash and are paused, links are cut, and disks fill up. Short stalls make nodes
-suspend their groups, among them counters on shared disks and a replicated PostgreSQL database.
+are killed and frozen, machines crash and are paused, links fail wholly or partly, and disks fill up or slow down. Short
+stalls make nodes suspend their groups, among them counters on shared disks and a replicated PostgreSQL database. Some
+partial faults stay in place until every group is served and changes commit in spite of them.
 
 At the end all faults are healed, all nodes must agree, and the histories are checked: every register is linearizable,
 no acknowledged change is lost, no change is applied twice, no resource is online twice, and the status and the event
@@ -96,7 +97,7 @@ def torture(arguments: argparse.Namespace, directory: Path, console: Console) ->
         # An interrupted run has no result, so its files are kept only on request.
         worth_keeping = arguments.keep_histories is not None
         try:
-            with Lab(directory=directory, nodes=plan.nodes) as lab:
+            with Lab(directory=directory, nodes=plan.nodes, slow_disks="slow-disk" in plan.kinds) as lab:
                 try:
                     result = Run(plan, lab, disks, log).execute()
                 except Exception:

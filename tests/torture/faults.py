@@ -7,10 +7,14 @@ cluster has recovered, which it must do within a stated time. The nemesis undoes
 services to the supervisor, which stands in for systemd.
 
 Some kinds aim at suspensions. Their lengths lie around the lease, the declaration of death and the failover delay.
+
+After each recovery, one fault that leaves a connected quorum is injected alone, and stays until the cluster serves in
+spite of it.
 """
 
 from __future__ import annotations
 
+import itertools
 import os
 import random
 import signal
@@ -20,11 +24,12 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from clussvc.model.settings import Timing
-from cluster_cli.lab import hiccups
+from cluster_cli.lab import drops, hiccups
 from cluster_cli.lab.lab import Node
+from tests.torture.availability import Availability
 from tests.torture.machines import Supervisor
 from tests.torture.overlaps import Pause
 from tests.torture.suspensions import SuspensionWatcher
@@ -38,6 +43,8 @@ RECOVERY_EVERY_S: Final = (20.0, 45.0)
 """The range of intervals at which faults pause until the cluster has recovered."""
 RECOVERY_LIMIT_S: Final = 90.0
 """The timeout for recovery, sized for a busy machine. Recovery normally takes a few seconds."""
+LOSS_PERCENT: Final = (5, 60)
+SYNC_DELAY_MS: Final = (50, 400)
 ATTEMPTS: Final = 5
 """How often in a row a kind is tried while it finds no target, for example because of the other lane's fault."""
 
@@ -63,6 +70,7 @@ class Nemesis:
         self,
         supervisor: Supervisor,
         watcher: SuspensionWatcher,
+        availability: Availability,
         *,
         timing: Timing,
         kinds: Sequence[str],
@@ -72,12 +80,16 @@ class Nemesis:
     ) -> None:
         """``recovered`` returns what is still missing, or an empty string if the cluster has recovered."""
         assert set(kinds) <= set(KINDS), kinds
+        lasting = [kind for kind in kinds if kind in LASTING]
         self.counts: Counter[str] = Counter(dict.fromkeys(kinds, 0))
         self.pauses: list[Pause] = []
         self.recoveries_s: list[float] = []
         self.stuck: list[str] = []
         self._supervisor = supervisor
         self._watcher = watcher
+        self._availability = availability
+        self._lasting_kinds = itertools.cycle(rng.sample(lasting, len(lasting)))
+        self._lasting: Fault | None = None
         self._timing = timing
         self._rng = rng
         self._recovered = recovered
@@ -94,6 +106,12 @@ class Nemesis:
     def tick(self) -> None:
         """Start or end the faults that are due."""
         now_s = time.monotonic()
+        if self._lasting is not None:
+            if outcome := self._availability.poll():
+                self._log(outcome)
+                self._end_lasting()
+                self._recover_at_s = now_s + self._rng.uniform(*RECOVERY_EVERY_S)
+            return
         if now_s >= self._recover_at_s:
             self._wait_for_recovery(now_s)
             return
@@ -120,12 +138,25 @@ class Nemesis:
             self._log(self.stuck[-1])
         else:
             self.recoveries_s.append(taken_s)
+            self._begin_lasting()
         self._recovering_since_s = None
         self._obstacles.clear()
         self._recover_at_s = now_s + self._rng.uniform(*RECOVERY_EVERY_S)
 
+    def _begin_lasting(self) -> None:
+        kind = next(self._lasting_kinds, None)
+        self._lasting = self.begin(kind) if kind else None
+        if self._lasting is not None:
+            self._availability.demand(f"{kind} ({self._lasting.what})")
+
+    def _end_lasting(self) -> None:
+        fault, self._lasting = self._lasting, None
+        if fault is not None and fault.heal is not None:
+            fault.heal()
+
     def stop(self) -> None:
         """End all active faults."""
+        self._end_lasting()
         for lane in self._lanes:
             lane.heal()
 
@@ -224,6 +255,18 @@ class Nemesis:
         disk.fill()
         return Fault(kind="full-disk", what=f"the disk of {name} is full", heal=disk.free)
 
+    def slow_disk(self) -> Fault | None:
+        everyone = self._supervisor.lab.nodes
+        nodes = self._rng.sample(everyone, self._rng.randint(1, len(everyone)))
+
+        def set_delay(delay_ms: int) -> None:
+            for node in nodes:
+                node.slow_disk(delay_ms)
+
+        delay_ms = self._rng.randint(*SYNC_DELAY_MS)
+        set_delay(delay_ms)
+        return Fault(kind="slow-disk", what=f"syncs take {delay_ms} ms on {_named(nodes)}", heal=lambda: set_delay(0))
+
     # --- the network ------------------------------------------------------------------------------------------------
 
     def partition(self) -> Fault | None:
@@ -231,21 +274,36 @@ class Nemesis:
         side = self._rng.sample(nodes, self._rng.randint(1, len(nodes) - 1))
         rest = [node for node in nodes if node not in side]
         pairs = [(one, other) for one in side for other in rest]
-        both = pairs + [(other, one) for one, other in pairs]
-        return self._block("partition", both, f"{_named(side)} | {_named(rest)}")
+        return self._block("partition", pairs, f"{_named(side)} | {_named(rest)}", both=True)
+
+    def pair_cut(self) -> Fault | None:
+        one, other = self._rng.sample(self._supervisor.lab.nodes, 2)
+        return self._block("pair-cut", [(one, other)], f"{one.name} | {other.name}", both=True)
 
     def one_way(self) -> Fault | None:
+        return self._one_way("one-way", "packets")
+
+    def one_channel(self) -> Fault | None:
+        only = self._rng.choice(sorted(drops.KINDS))
+        return self._one_way("one-channel", f"{only} packets", only=only)
+
+    def loss(self) -> Fault | None:
+        percent = self._rng.randint(*LOSS_PERCENT)
+        return self._one_way("loss", f"{percent} % of the packets", percent=percent)
+
+    def _one_way(self, kind: str, packets: str, **options: Any) -> Fault:
+        """Drop packets from or to one node. At least every other time, that affects all its links."""
         node = self._rng.choice(self._supervisor.lab.nodes)
         others = [other for other in self._supervisor.lab.nodes if other is not node]
-        some = self._rng.sample(others, self._rng.randint(1, len(others)))
+        some = others if self._rng.random() < 0.5 else self._rng.sample(others, self._rng.randint(1, len(others)))
         if self._rng.random() < 0.5:
-            pairs, what = [(node, other) for other in some], f"packets from {node.name} to {_named(some)} are lost"
+            pairs, what = [(node, other) for other in some], f"{packets} from {node.name} to {_named(some)} are lost"
         else:
-            pairs, what = [(other, node) for other in some], f"packets from {_named(some)} to {node.name} are lost"
-        return self._block("one-way", pairs, what)
+            pairs, what = [(other, node) for other in some], f"{packets} from {_named(some)} to {node.name} are lost"
+        return self._block(kind, pairs, what, **options)
 
-    def _block(self, kind: str, pairs: Sequence[tuple[Node, Node]], what: str) -> Fault:
-        self._supervisor.block(pairs)
+    def _block(self, kind: str, pairs: Sequence[tuple[Node, Node]], what: str, **options: Any) -> Fault:
+        self._supervisor.lab.drop(*pairs, **options)
         return Fault(kind=kind, what=what, heal=self._supervisor.unblock)
 
     # --- suspensions ------------------------------------------------------------------------------------------------
@@ -325,6 +383,10 @@ KINDS: Final[Mapping[str, Callable[[Nemesis], Fault | None]]] = {
     "pause": Nemesis.pause,
     "partition": Nemesis.partition,
     "one-way": Nemesis.one_way,
+    "pair-cut": Nemesis.pair_cut,
+    "one-channel": Nemesis.one_channel,
+    "loss": Nemesis.loss,
+    "slow-disk": Nemesis.slow_disk,
     "full-disk": Nemesis.full_disk,
     "monitor-kill": Nemesis.monitor_kill,
     "stall": Nemesis.stall,
@@ -336,7 +398,10 @@ KINDS: Final[Mapping[str, Callable[[Nemesis], Fault | None]]] = {
 }
 """All kinds of faults by name."""
 
-NETWORK: Final = frozenset({"partition", "one-way", "stall", "short-cut", "frozen-kill", "frozen-monitor-kill"})
+PARTIAL: Final = ("one-way", "pair-cut", "one-channel", "loss")
+LASTING: Final = (*PARTIAL, "slow-disk", "full-disk")
+"""The kinds that always leave a quorum of nodes that reach each other and can write."""
+NETWORK: Final = frozenset({"partition", *PARTIAL, "stall", "short-cut", "frozen-kill", "frozen-monitor-kill"})
 SUSPENDING: Final = ("stall", "short-cut", "short-pause", "pause-all", "frozen-kill", "frozen-monitor-kill")
 """The kinds that aim at suspensions."""
 

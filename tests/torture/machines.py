@@ -27,13 +27,6 @@ DISK_CODES: Final = (1, 70)
 """The exit codes of a service that cannot write and reports that, at startup or later."""
 SMALL_DISK: Final = "192m"
 """Enough for the journal, the database, two service logs, and a copy of the journal during compaction."""
-FILTER: Final = """
-add table bridge torture
-add set bridge torture blocked { type ifname . ifname; }
-add chain bridge torture links { type filter hook forward priority 0; }
-add rule bridge torture links iifname . oifname @blocked drop
-"""
-"""The switch's nftables rules. They work on ports, because heartbeats are also sent by multicast."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -93,7 +86,6 @@ class Supervisor:
         """The process ids of the nsenter(1) wrappers whose services the harness killed."""
         self._checked: set[int] = set()
         self._start_at_s: dict[str, float] = {}
-        lab.on_switch("nft", FILTER)
 
     # --- the services -----------------------------------------------------------------------------------------------
 
@@ -153,14 +145,9 @@ class Supervisor:
 
     # --- the links ----------------------------------------------------------------------------------------------------
 
-    def block(self, pairs: Iterable[tuple[Node, Node]]) -> None:
-        """Silently drop every frame from the first machine of each pair to the second."""
-        elements = ", ".join(f'"{sender.port}" . "{receiver.port}"' for sender, receiver in pairs)
-        self.lab.on_switch("nft", f"add element bridge torture blocked {{ {elements} }}")
-
     def unblock(self) -> None:
-        """Undo ``block``."""
-        self.lab.on_switch("nft", "flush set bridge torture blocked")
+        """Undo every ``Lab.drop``."""
+        self.lab.stop_dropping(node.port for node in self.lab.nodes)
 
     # --- everything -------------------------------------------------------------------------------------------------
 

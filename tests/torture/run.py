@@ -23,6 +23,7 @@ from cluster_cli.lab.cluster import STEP_TIMEOUT_S, Cluster, CommandFailed
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.torture import recorder, truth
 from tests.torture.appends import check_appends
+from tests.torture.availability import Availability, changed_since, recorded_within
 from tests.torture.clients import Administrator, Client, ClientThread
 from tests.torture.faults import RECOVERY_LIMIT_S, SUSPENDING, Nemesis
 from tests.torture.history import Kind, Operation, write_history
@@ -86,9 +87,11 @@ class Run:
     def execute(self) -> Result:
         """Run all phases and return the result."""
         self._form()
+        availability = Availability(self._unserved)
         nemesis = Nemesis(
             self._supervisor,
             self._watcher,
+            availability,
             timing=PROFILES[self._plan.profile],
             kinds=self._plan.kinds,
             rng=random.Random(self._rng.random()),
@@ -107,7 +110,19 @@ class Run:
         self._recover(nemesis)
         final = self._final_lists()
         self._observer.close()
-        return self._check(nemesis, seconds, final, [*self._check_truth(), *self._finish_workloads()])
+        checks = [availability.check(), *self._check_truth(), *self._finish_workloads()]
+        return self._check(nemesis, seconds, final, checks)
+
+    def _unserved(self, window_ns: int) -> list[str]:
+        """Return what has made no progress in the last ``window_ns``, by its own records and not by the status."""
+        since_ns = time.monotonic_ns() - window_ns
+        served = recorded_within(self.recorder_file, window_ns)
+        served |= {one.group for one in self._workloads if isinstance(one, Commits) and one.committed_since(since_ns)}
+        groups = [*self._recorders, *(workload.group for workload in self._workloads)]
+        unserved = [group for group in groups if group not in served]
+        if not any(changed_since(client.history, since_ns) for client in self._clients):
+            unserved.append("configuration changes")
+        return unserved
 
     def _missing(self) -> str:
         self._watcher.tick()

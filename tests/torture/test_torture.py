@@ -91,7 +91,7 @@ def test_a_blocked_link_carries_no_multicast(tmp_path: Path) -> None:
         supervisor, (sender, receiver) = Supervisor(lab, {}, random.Random(1)), lab.nodes
         with subprocess.Popen(receiver.enter(sys.executable, "-SIc", RECEIVE), stdout=subprocess.PIPE) as listener:
             listener.stdout.readline()
-            supervisor.block([(sender, receiver)])
+            lab.drop((sender, receiver))
             assert sender.run(sys.executable, "-SIc", SEND, sender.address, "blocked").returncode == 0
             supervisor.unblock()
             sender.run(sys.executable, "-SIc", SEND, sender.address, "healed")

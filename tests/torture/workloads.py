@@ -169,6 +169,10 @@ class Commits:
                     Commit(number=number, primary=primary, begun_ns=begun_ns, ended_ns=time.monotonic_ns())
                 )
 
+    def committed_since(self, since_ns: int) -> bool:
+        """Return whether a commit that was sent after this time has been acknowledged."""
+        return bool(self._commits) and self._commits[-1].begun_ns >= since_ns
+
     def finish(self) -> list[Check]:
         """Check the acknowledged commits against the final primary."""
         commits = list(self._commits)
