@@ -7,7 +7,7 @@ a new host seven seconds, while an address that fails over is needed within a fr
 network replies within a millisecond, and a slower one is detected while the address is announced (RFC 5227, 2.4).
 
 A reply is identified by its MAC address and may come from another interface of this machine, because Linux answers on
-every interface for all its addresses. :mod:`clussvc.linux.net.ipv4_claim` decides whether it is a conflict.
+every interface for all its addresses. :mod:`clussvc.linux.net.conflicts` decides whether it is a conflict.
 """
 
 from __future__ import annotations
@@ -22,31 +22,20 @@ import time
 from collections.abc import Collection
 from typing import Final, Self
 
-PROBES: Final = 3
-CHECK_S: Final = 0.03
-"""Duration of a full check, over which the probes are spread. A later reply is detected by the listener during the
-announcements.
-"""
-
-LATE_FRAMES_MAX: Final = 256
-"""How many queued frames are read after a timeout, so that a flood cannot prolong the wait for ever."""
-
-ANNOUNCEMENT_DELAYS_S: Final = (0.0, 0.1, 0.5, 1.0, 3.0)
-"""Times of the gratuitous ARPs after the address was added. They are repeated, since a switch may still be learning or
-a host may be busy.
-"""
+from clussvc.linux.net.conflicts import BROADCAST, CHECK_S, LATE_FRAMES_MAX, describe, find_holder
 
 _ETHERTYPE: Final = 0x0806
-_BROADCAST: Final = b"\xff" * 6
 _ARP: Final = struct.Struct("!HHBBH6s4s6s4s")
 _REQUEST: Final = 1
 _REPLY: Final = 2
 _UNSPECIFIED: Final = bytes(4)
 
 
-def _frame(operation: int, hardware: bytes, sender: bytes, target_hardware: bytes, target: bytes) -> bytes:
+def _frame(
+    operation: int, hardware: bytes, sender: bytes, target_hardware: bytes, target: bytes, to: bytes = BROADCAST
+) -> bytes:
     body = _ARP.pack(1, 0x0800, 6, 4, operation, hardware, sender, target_hardware, target)
-    return _BROADCAST + hardware + struct.pack("!H", _ETHERTYPE) + body
+    return to + hardware + struct.pack("!H", _ETHERTYPE) + body
 
 
 def find_duplicate(
@@ -57,13 +46,8 @@ def find_duplicate(
     ``own`` holds the MAC addresses of this machine. Raises OSError.
     """
     with ArpListener(interface, hardware, address) as listener:
-        for _ in range(PROBES):
-            listener.probe()
-            deadline_s = time.monotonic() + duration_s / PROBES
-            while other := listener.wait(deadline_s - time.monotonic(), probes_count=True):
-                if other not in own:
-                    return other.hex(":")
-    return ""
+        holder = find_holder(listener, own, duration_s)
+        return describe(holder or min(listener.probers.difference(own), default=b""))
 
 
 class ArpListener:
@@ -72,7 +56,9 @@ class ArpListener:
     def __init__(self, interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
         self._hardware = hardware
         self._address = address.packed
-        self.wire = _packet_socket()
+        self.probers: set[bytes] = set()
+        """The MAC addresses of other interfaces that were seen probing for the address."""
+        self.wire = packet_socket()
         try:
             self.wire.bind((interface, _ETHERTYPE))
         except OSError:
@@ -85,26 +71,25 @@ class ArpListener:
         return self
 
     def __exit__(self, *_: object) -> None:
-        _close_in_background(self.wire)
+        close_in_background(self.wire)
 
-    def probe(self) -> None:
+    def probe(self, to: bytes = BROADCAST) -> None:
         """Send an ARP probe with a zero sender address. A host that has the address replies even if it ignores
         announcements.
         """
-        self.wire.send(_frame(_REQUEST, self._hardware, _UNSPECIFIED, bytes(6), self._address))
+        self.wire.send(_frame(_REQUEST, self._hardware, _UNSPECIFIED, bytes(6), self._address, to))
 
-    def wait(self, limit_s: float, *, probes_count: bool = False) -> bytes:
-        """Return the MAC address of the next other interface that claims the address; empty on timeout.
-
-        With ``probes_count``, a probe for the address also counts as a claim.
-        """
+    def wait(self, limit_s: float) -> bytes:
+        """Return the MAC address of the next other interface that claims the address; empty on timeout."""
         deadline_s = time.monotonic() + limit_s
         late_frames = 0
         # A thread that was delayed beyond the timeout must still read the frames that have arrived meanwhile.
         while late_frames < LATE_FRAMES_MAX and self._poller.poll(max(0.0, deadline_s - time.monotonic()) * 1000):
-            other = _claimant(self.wire.recv(2048), self._hardware, self._address, probes_count=probes_count)
-            if other:
+            frame = self.wire.recv(2048)
+            if other := _claimant(frame, self._hardware, self._address, probes_count=False):
                 return other
+            if prober := _claimant(frame, self._hardware, self._address, probes_count=True):
+                self.probers.add(prober)
             late_frames += time.monotonic() >= deadline_s
         return b""
 
@@ -122,33 +107,33 @@ def _claimant(frame: bytes, hardware: bytes, address: bytes, *, probes_count: bo
 
 def announce(interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
     """Send a gratuitous ARP as both request and reply, since some neighbours accept only one form. Raises OSError."""
-    wire = _packet_socket()
+    wire = packet_socket()
     try:
         wire.bind((interface, 0))
         wire.send(_frame(_REQUEST, hardware, address.packed, bytes(6), address.packed))
-        wire.send(_frame(_REPLY, hardware, address.packed, _BROADCAST, address.packed))
+        wire.send(_frame(_REPLY, hardware, address.packed, BROADCAST, address.packed))
     finally:
-        _close_in_background(wire)
+        close_in_background(wire)
 
 
 def request(interface: str, hardware: bytes, source: ipaddress.IPv4Address, target: ipaddress.IPv4Address) -> None:
     """Send an ordinary ARP request. The kernel processes the reply. Raises OSError."""
-    wire = _packet_socket()
+    wire = packet_socket()
     try:
         wire.bind((interface, 0))
         wire.send(_frame(_REQUEST, hardware, source.packed, bytes(6), target.packed), socket.MSG_DONTWAIT)
     finally:
-        _close_in_background(wire)
+        close_in_background(wire)
 
 
-def _packet_socket() -> socket.socket:
+def packet_socket() -> socket.socket:
     """Open a packet socket that receives nothing until it is bound. Binding one that already receives takes
     milliseconds, like closing it.
     """
     return socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
 
 
-def _close_in_background(wire: socket.socket) -> None:
+def close_in_background(wire: socket.socket) -> None:
     """Close a packet socket in a thread. The kernel takes 5 to 15 ms to synchronise all CPUs, which would delay a
     failover.
     """

@@ -53,19 +53,12 @@ class ExpiringAddress:
             if self._removed.is_set() or boottime_s() - self._extended_s >= LIFETIME_S:
                 return False
             with contextlib.suppress(FileExistsError):
-                rtnetlink.add_address(self.address, lifetime_s=LIFETIME_S, how=self._how_again)
+                rtnetlink.add_address(self.address, lifetime_s=LIFETIME_S, how=self._how)
             return True
 
     def successor(self) -> ExpiringAddress:
         """Return an object that can add the same address again, for a caller that knows that it still owns it."""
-        return ExpiringAddress(self.address, self._how_again)
-
-    @property
-    def _how_again(self) -> int:
-        """The flags without the kernel's duplicate detection, which could make the address unusable for a second."""
-        if self.address.address.version == 6:
-            return self._how & ~rtnetlink.OPTIMISTIC | rtnetlink.NO_DUPLICATE_CHECK
-        return self._how
+        return ExpiringAddress(self.address, self._how)
 
     def remove(self) -> None:
         """Remove the address. Raises OSError, but stops extending it even then."""

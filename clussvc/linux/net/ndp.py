@@ -2,10 +2,9 @@
 
 An unsolicited neighbor advertisement is IPv6's counterpart of gratuitous ARP.
 
-The kernel's own duplicate detection (RFC 4862) takes one to two seconds. An address that fails over is therefore probed
-here first, as with ARP (:mod:`clussvc.linux.net.arp`); its holder replies within a millisecond. The kernel then allows
-the address to be used while it probes again (optimistic DAD, RFC 4429), and removes it if a late reply arrives. Unlike
-with IPv4, a Linux interface never answers for another interface's address.
+The kernel's own duplicate detection (RFC 4862) takes one to two seconds, and removes the address at the first reply,
+even one from a switch. :mod:`clussvc.linux.net.conflicts` replaces it. Unlike with IPv4, a Linux interface never
+answers for another interface's address.
 """
 
 from __future__ import annotations
@@ -13,15 +12,14 @@ from __future__ import annotations
 import contextlib
 import socket
 import struct
-import threading
 import time
 from collections.abc import Callable, Collection
 from ipaddress import IPv6Address
 from pathlib import Path
-from typing import Final
+from typing import Final, Self
 
-from clussvc.linux.net import rtnetlink
-from clussvc.linux.net.arp import ANNOUNCEMENT_DELAYS_S, CHECK_S, LATE_FRAMES_MAX, PROBES
+from clussvc.linux.net.arp import close_in_background, packet_socket
+from clussvc.linux.net.conflicts import BROADCAST, CHECK_S, LATE_FRAMES_MAX, AddressClaim, describe, find_holder
 from clussvc.linux.net.rtnetlink import Link
 
 _ETHERTYPE: Final = 0x86DD
@@ -40,43 +38,61 @@ _UNSPECIFIED: Final = IPv6Address("::")
 _ICMP_FILTER: Final = 1
 
 
-def find_duplicate(
-    link: Link,
-    own: Collection[bytes],
-    address: IPv6Address,
-    duration_s: float = CHECK_S,
-    *,
-    cancelled: threading.Event | None = None,
-) -> str:
-    """Return the MAC address, or else the source address, of a host that has ``address``; empty if there is none.
+def find_duplicate(link: Link, own: Collection[bytes], address: IPv6Address, duration_s: float = CHECK_S) -> str:
+    """Return the MAC address of a host that has ``address``; empty if there is none.
 
-    ``own`` holds the MAC addresses of this machine. No probe is sent once ``cancelled`` is set. Raises OSError.
+    ``own`` holds the MAC addresses of this machine. Raises OSError.
     """
-    solicited = IPv6Address(_SOLICITED_NODE_PREFIX | int(address) & 0xFFFFFF)
-    with socket.socket(socket.AF_INET6, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.IPPROTO_ICMPV6) as answers:
-        answers.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.name.encode())
+    with NdpListener(link, address) as listener:
+        return describe(find_holder(listener, own, duration_s))
+
+
+class NdpListener:
+    """Listens on one interface for advertisements of an address. Use it as a context manager. Raises OSError."""
+
+    def __init__(self, link: Link, address: IPv6Address, *, probes: bool = True) -> None:
+        """Without ``probes``, it sends nothing."""
+        self._link = link
+        self._address = address
+        self._probes = probes
+        self._answers = socket.socket(socket.AF_INET6, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.IPPROTO_ICMPV6)
         # The filter has one bit for each message type to block.
         wanted = (1 << 256) - 1 ^ 1 << _ADVERTISEMENT
         words = [wanted >> 32 * number & 0xFFFFFFFF for number in range(8)]
-        answers.setsockopt(socket.IPPROTO_ICMPV6, _ICMP_FILTER, struct.pack("=8I", *words))
-        for _ in range(PROBES):
-            if cancelled is not None and cancelled.is_set():
+        try:
+            self._answers.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.name.encode())
+            self._answers.setsockopt(socket.IPPROTO_ICMPV6, _ICMP_FILTER, struct.pack("=8I", *words))
+        except OSError:
+            self._answers.close()
+            raise
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._answers.close()
+
+    def probe(self, to: bytes = BROADCAST) -> None:
+        """Send a solicitation without a source address. Its IPv6 destination is multicast even in a unicast frame."""
+        if self._probes:
+            solicited = IPv6Address(_SOLICITED_NODE_PREFIX | int(self._address) & 0xFFFFFF)
+            _send(self._link, _message(_UNSPECIFIED, solicited, _SOLICITATION, 0, self._address), to)
+
+    def wait(self, limit_s: float) -> bytes:
+        """Return the MAC address in the next advertisement, or BROADCAST if it has none. Empty on timeout."""
+        deadline_s, late_frames = time.monotonic() + limit_s, 0
+        # A thread that was delayed beyond the deadline must still read the replies that have arrived meanwhile.
+        while late_frames < LATE_FRAMES_MAX:
+            self._answers.settimeout(max(0.0, deadline_s - time.monotonic()))
+            try:
+                message = self._answers.recv(2048)
+            except (TimeoutError, BlockingIOError):
                 break
-            _send(link, _message(_UNSPECIFIED, solicited, _SOLICITATION, 0, address))
-            deadline_s, late_frames = time.monotonic() + duration_s / PROBES, 0
-            # A thread that was delayed beyond the deadline must still read the replies that have arrived meanwhile.
-            while late_frames < LATE_FRAMES_MAX:
-                answers.settimeout(max(0.0, deadline_s - time.monotonic()))
-                try:
-                    message, sender = answers.recvfrom(2048)
-                except (TimeoutError, BlockingIOError):
-                    break
-                if message[8:24] == address.packed:
-                    hardware = message[26:32] if message[24:26] == bytes((_TARGET_LINK, 1)) else b""
-                    if hardware not in own:
-                        return hardware.hex(":") or str(sender[0])
-                late_frames += time.monotonic() >= deadline_s
-    return ""
+            if message[8:24] == self._address.packed and message[0] == _ADVERTISEMENT:
+                has_hardware = message[24:26] == bytes((_TARGET_LINK, 1)) and len(message) >= 32
+                return message[26:32] if has_hardware else BROADCAST
+            late_frames += time.monotonic() >= deadline_s
+        return b""
 
 
 def announce(link: Link, address: IPv6Address) -> None:
@@ -89,69 +105,29 @@ def announce(link: Link, address: IPv6Address) -> None:
     _send(link, _message(address, _ALL_NODES, _ADVERTISEMENT, flags, address, option))
 
 
-class Ipv6Claim:
-    """Announces and defends one IPv6 address on one interface, from the moment it was added.
-
-    Each repeated announcement comes with a new probe. Another host that has the address is answered once. If it claims
-    the address again, the address is lost.
-    """
+class Ipv6Claim(AddressClaim):
+    """Announces and defends one IPv6 address on one interface, from the moment it was added."""
 
     def __init__(self, link: Link, address: IPv6Address, *, lost: Callable[[str], None], heeds_others: bool) -> None:
-        """``lost`` is called with the result of :func:`find_duplicate`, but only with ``heeds_others``."""
+        super().__init__(lost=lost, heeds_others=heeds_others)
         self._link = link
         self._address = address
-        self._lost = lost
-        self._heeds_others = heeds_others
-        self._lock = threading.Lock()
-        self._announcing = False
-        self._stopped = threading.Event()
 
-    def announce(self) -> None:
-        """Advertise the address now and repeat that for some seconds. Does nothing during such a series.
+    def _send_announcement(self) -> None:
+        announce(self._link, self._address)
 
-        Raises OSError.
-        """
-        with self._lock:
-            if self._announcing or self._stopped.is_set():
-                return
-            self._announcing = True
-        try:
-            announce(self._link, self._address)
-        except OSError:
-            self._announcing = False
-            raise
-        threading.Thread(target=self._follow_up, args=(time.monotonic(),), name="announcer", daemon=True).start()
-
-    def end(self) -> None:
-        """Stop claiming the address."""
-        self._stopped.set()
-
-    def _follow_up(self, begin_s: float) -> None:
-        claims = 0
-        # If the link goes down meanwhile, the kernel's link event reports that.
-        with contextlib.suppress(OSError):
-            for delay_s in ANNOUNCEMENT_DELAYS_S[1:]:
-                if self._stopped.wait(max(begin_s + delay_s - time.monotonic(), 0)):
-                    break
-                own = {link.hardware for link in rtnetlink.links()}
-                other = ""
-                if self._heeds_others:
-                    other = find_duplicate(self._link, own, self._address, cancelled=self._stopped)
-                claims += bool(other)
-                if claims > 1:
-                    if not self._stopped.is_set():
-                        self._lost(other)
-                    break
-                if not self._stopped.is_set():
-                    announce(self._link, self._address)
-        self._announcing = False
+    def _listen(self) -> NdpListener:
+        return NdpListener(self._link, self._address, probes=self._heeds_others)
 
 
-def _send(link: Link, packet: bytes) -> None:
-    target = IPv6Address(packet[24:40])
-    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0) as wire:
+def _send(link: Link, packet: bytes, to: bytes = BROADCAST) -> None:
+    destination = b"\x33\x33" + packet[36:40] if to == BROADCAST else to
+    wire = packet_socket()
+    try:
         wire.bind((link.name, 0))
-        wire.send(b"\x33\x33" + target.packed[12:] + link.hardware + struct.pack("!H", _ETHERTYPE) + packet)
+        wire.send(destination + link.hardware + struct.pack("!H", _ETHERTYPE) + packet)
+    finally:
+        close_in_background(wire)
 
 
 def _message(

@@ -33,11 +33,8 @@ _IFA_ADDRESS, _IFA_LOCAL, _IFA_BROADCAST, _IFA_CACHEINFO, _IFA_FLAGS = 1, 2, 4, 
 _IFA_F_SECONDARY, _IFA_F_DADFAILED = 0x01, 0x08
 """For IPv6, the first flag marks temporary addresses."""
 NO_DUPLICATE_CHECK: Final = 0x02
-OPTIMISTIC: Final = 0x04
 NO_ROUTE: Final = 0x200
-"""Flags for adding an IPv6 address: skip duplicate address detection, use the address during it, and add no prefix
-route.
-"""
+"""Flags for adding an IPv6 address: skip duplicate address detection, and add no prefix route."""
 _SCOPE_HOST = 254
 _SO_ATTACH_FILTER = 26
 _INSTRUCTION: Final = struct.Struct("=HBBI")
@@ -230,7 +227,7 @@ def extend_address(address: Address, *, lifetime_s: int, how: int = 0) -> None:
 
     ``how`` must be the flags with which it was added. Raises OSError.
     """
-    body = _address_body(address, how & ~OPTIMISTIC) + _lifetimes_of(address, lifetime_s)
+    body = _address_body(address, how) + _lifetimes_of(address, lifetime_s)
     netlink.change(netlink.ROUTE, _RTM_NEWADDR, netlink.REPLACE, body)
 
 

@@ -43,7 +43,8 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, ClassVar, Final, Protocol
 
 from clussvc.linux.net import blackhole, rtnetlink, tcp_sockets
-from clussvc.linux.net.expiring_address import LIFETIME_S, ExpiringAddress, check_peers_stay_reachable, find_interface
+from clussvc.linux.net.conflicts import LEFTOVER_S
+from clussvc.linux.net.expiring_address import ExpiringAddress, check_peers_stay_reachable, find_interface
 from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.linux.net.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
@@ -60,10 +61,6 @@ from clussvc.resources.types.network.interface_check import missing_interface
 from clussvc.resources.types.network.probe_port import ProbePort, port_in
 
 DUPLICATE_PAUSE_S: Final = 0.1
-DUPLICATE_TIMEOUT_S: Final = LIFETIME_S + 2.0
-"""Time for which the duplicate check is retried. The previous owner's kernel removes the address soon after its
-lifetime.
-"""
 ISOLATED_S: Final = 15.0
 """How long a lost link is tolerated on a node that it isolates. The lease usually ends long before."""
 RESTORES_MAX: Final = 20
@@ -367,7 +364,7 @@ class AddressType(ResourceType):
                 )
         if self.checks_duplicates:
             own = {each.hardware for each in links}
-            deadline_s = time.monotonic() + DUPLICATE_TIMEOUT_S
+            deadline_s = time.monotonic() + LEFTOVER_S
             while holder := self.find_duplicate(link, own):
                 if time.monotonic() < deadline_s and not self._stopping.wait(DUPLICATE_PAUSE_S):
                     continue
@@ -552,4 +549,7 @@ def _discard_connections(address: ipaddress.IPv4Address | ipaddress.IPv6Address,
 
 
 def _conflict_message(address: ipaddress.IPv4Address | ipaddress.IPv6Address, other: str, link: Link) -> str:
-    return f"{address} is used by another host on {link.name} (hardware address {other})"
+    return (
+        f"{address} is used by another host on {link.name} (hardware address {other}): remove it there, or set"
+        " DuplicateCheck=0 if a switch or router answers for it"
+    )

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.linux.net.arp import CHECK_S
+from clussvc.linux.net.conflicts import CHECK_S
 from clussvc.model.settings import LAN
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.types.base import Resource

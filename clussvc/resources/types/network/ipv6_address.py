@@ -2,24 +2,21 @@
 
 The logic shared with IPv4 is in :mod:`.address_base`.
 
-The kernel's duplicate address detection (DAD) takes a second or two. The address is used during that time, since our
-own probe has found no duplicate. If the kernel finds one, it removes the address and the resource fails. The node does
-not use the address as the source of its own connections as long as it has another.
+The address is added without the kernel's duplicate address detection (DAD); see :mod:`clussvc.linux.net.ndp`. The node
+does not use it as the source of its own connections as long as it has another.
 """
 
 from __future__ import annotations
 
-import contextlib
 import ipaddress
 import socket
 from collections.abc import Collection, Mapping, Sequence
-from pathlib import Path
 from typing import ClassVar
 
 from clussvc.linux.net import ndp
 from clussvc.linux.net.expiring_address import find_interface
 from clussvc.linux.net.interface_choice import InterfaceChoice
-from clussvc.linux.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, OPTIMISTIC, Link
+from clussvc.linux.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, Link
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, check_cloud_settings
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -100,19 +97,12 @@ class IPv6Address(AddressType):
         )
 
     def prepare(self, choice: InterfaceChoice) -> None:
-        """Choose flags that leave the routes of a known subnet unchanged, and enable optimistic DAD."""
-        self.address_flags = (OPTIMISTIC if self.checks_duplicates else NO_DUPLICATE_CHECK) | (
-            NO_ROUTE if choice.in_subnet or choice.prefix == 128 else 0
-        )
-        # Without this setting the address is usable only after the kernel's DAD. It affects only new addresses.
-        with contextlib.suppress(OSError):
-            setting = Path(f"/proc/sys/net/ipv6/conf/{choice.link.name}/optimistic_dad")
-            if setting.read_text().strip() == "0":
-                setting.write_text("1")
+        """Choose flags that leave the routes of a known subnet unchanged."""
+        self.address_flags = NO_DUPLICATE_CHECK | (NO_ROUTE if choice.in_subnet or choice.prefix == 128 else 0)
 
     def wait_until_usable(self) -> None:
         """Wait until a socket can be bound to the address, which is impossible while it is tentative."""
-        self.resource.wait_until(self._can_be_bound, every_ms=20)
+        self.resource.wait_until(self._can_be_bound, every_ms=2)
 
     def _can_be_bound(self) -> bool:
         address = self.configured_address()[0]

@@ -8,14 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.linux.net.arp import CHECK_S
+from clussvc.linux.net.conflicts import CHECK_S
 from clussvc.model.settings import FAST, LAN, LOOPBACK, WAN, Timing
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.types.network.duplicate_check import CheckDuration
 from tests.adapters.resources.types.network.test_ip_address import cabled, ip, pytestmark  # noqa: F401
 
 FIND = """
-import threading
 from ipaddress import ip_address
 from clussvc.linux.net import arp, ndp, rtnetlink
 link = next(link for link in rtnetlink.links() if link.name == "eth0")
@@ -24,9 +23,6 @@ for duration_s in (0.003, 0):
     print(ndp.find_duplicate(link, (), ip_address("fd77::100"), duration_s) or "none")
 print(arp.find_duplicate(link.name, link.hardware, (), ip_address("10.77.0.101"), 0.003) or "none")
 print(ndp.find_duplicate(link, (), ip_address("fd77::101"), 0.003) or "none")
-cancelled = threading.Event()
-cancelled.set()
-print(ndp.find_duplicate(link, (), ip_address("fd77::100"), cancelled=cancelled) or "none")
 """
 
 
@@ -50,7 +46,7 @@ def test_only_the_first_check_of_a_takeover_is_short(reason: StateChangeReason, 
 
 
 def test_a_short_check_finds_a_neighbour_even_if_its_time_is_up(tmp_path: Path) -> None:
-    """A duration of 0 stands for a thread that was descheduled after each probe. A cancelled check asks nobody."""
+    """A duration of 0 stands for a thread that was descheduled after each probe."""
     with cabled(tmp_path, ("10.77.0.1/24",)) as cable:
         ip("-n", cable.here, "address", "add", "fd77::1/64", "dev", "eth0", "nodad")
         ip("-n", cable.there, "address", "add", "10.77.0.100/24", "dev", "eth0")
@@ -59,4 +55,4 @@ def test_a_short_check_finds_a_neighbour_even_if_its_time_is_up(tmp_path: Path) 
 
         found = ip("netns", "exec", cable.here, sys.executable, "-c", FIND).split()
 
-    assert found == [other] * 4 + ["none"] * 3
+    assert found == [other] * 4 + ["none"] * 2

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.net.arp import ANNOUNCEMENT_DELAYS_S
+from clussvc.linux.net.conflicts import ANNOUNCEMENT_DELAYS_S
 from clussvc.model.monitor_messages import (
     DeadmanFired,
     EventReported,

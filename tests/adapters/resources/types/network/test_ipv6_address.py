@@ -15,7 +15,7 @@ import pytest
 
 from clussvc.model.monitor_messages import DeadmanFired, MonitorDied, TakeOffline
 from clussvc.model.states import ResourceState
-from tests.adapters.resources.conftest import COMMAND, spec, wait_until
+from tests.adapters.resources.conftest import spec, wait_until
 from tests.adapters.resources.types.network.test_ip_address import (  # noqa: F401 (marks this module, too)
     Cable,
     cabled,
@@ -60,7 +60,7 @@ def cable(tmp_path: Path) -> Iterator[Cable]:
 
 
 def test_address_is_added_announced_and_removed(cable: Cable) -> None:
-    """The address is usable during duplicate address detection, and a neighbour's stale entry is updated.
+    """The address is usable at once, and a neighbour's stale entry is updated.
 
     Routes are unchanged, and the node does not use the address as the source of its own connections.
     """
@@ -69,7 +69,7 @@ def test_address_is_added_announced_and_removed(cable: Cable) -> None:
 
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
 
-    assert "tentative" in state(cable)
+    assert "tentative" not in state(cable)
     assert cable.mac("eth0") in ip("-n", cable.there, "neigh", "show", VIP)
     assert "src fd77::1 " in ip("-n", cable.here, "route", "get", "fd77::2")
     assert routes == ip("-n", cable.here, "-6", "route", "show")
@@ -84,7 +84,6 @@ def test_address_is_added_announced_and_removed(cable: Cable) -> None:
             assert asked.stdout == "!\n", asked.stderr
         finally:
             server.kill()
-    wait_until(lambda: "tentative" not in state(cable), "the kernel has asked")
     # Longer than the address's lifetime in the kernel.
     end_s = time.monotonic() + 4
     wait_until(lambda: not state(cable) or time.monotonic() > end_s, "the address lives on")
@@ -111,7 +110,7 @@ def test_duplicate_on_the_network_is_refused(cable: Cable) -> None:
 
 
 def test_a_host_that_claims_the_address_later_is_noticed(cable: Cable) -> None:
-    """The conflict is detected by the kernel, which removes the address, or by the probes during the announcements."""
+    """The conflict is detected by the probes during the announcements."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     ip("-n", cable.there, "address", "add", f"{VIP}/64", "dev", "eth0", "nodad")
 
@@ -124,15 +123,6 @@ def test_a_removed_address_is_added_again_and_usable_at_once(cable: Cable) -> No
 
     wait_restored(cable)
     assert VIP in state(cable) and "tentative" not in state(cable)
-
-
-def test_online_waits_for_dad_if_optimistic_dad_cannot_be_enabled(tmp_path: Path) -> None:
-    hidden = 'mount --bind /dev/null /proc/sys/net/ipv6/conf/eth0/optimistic_dad && exec "$0" "$@"'
-    with cabled(tmp_path, ("10.77.0.1/24",), command=("sh", "-c", hidden, *COMMAND)) as cable:
-        ip("-n", cable.here, "address", "add", "fd77::1/64", "dev", "eth0", "nodad")
-
-        assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
-        assert VIP in state(cable) and "tentative" not in state(cable)
 
 
 def test_the_duplicate_check_can_be_disabled(cable: Cable) -> None:
