@@ -20,6 +20,13 @@ EXTENDED: Final = 1
 """Requests a report with 128-bit host identifiers."""
 UNREGISTER: Final = 1 | 1 << 3
 """The unregister action, ignoring the current key."""
+TRY_AGAIN: Final = (0x21, 0x82, 0x303)
+"""The statuses Command Interrupted, Namespace Not Ready and ANA Transition, without the do-not-retry flag."""
+RETRY_HINTS: Final = 0x3800
+"""The bits of a status that suggest a delay or announce a log entry."""
+UNSUPPORTED: Final = (0x1, 0x2)
+"""The status codes Invalid Opcode and Invalid Field."""
+STATUS_CODE: Final = 0x7FF
 
 _HEAD = struct.Struct("<IBH")
 """Generation, type of the reservation, number of registrants."""

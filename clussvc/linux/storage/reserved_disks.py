@@ -101,8 +101,17 @@ def take_over(kernel: Reservations, disk: str, key: int) -> bool:
     kernel.register(key)
     for other in others:
         _preempt(kernel, key, other)
-    if not holds(kernel, key):
+    if (known := kernel.registrants()) is None or known.holder != key:
         kernel.reserve(key)
+        known = kernel.registrants()
+    # Every registrant may write, so holding the reservation is not enough.
+    if known is not None and (former_owners(known, disk, key) or known.holder != key):
+        keys = ", ".join(f"{registered:#x}" for registered in sorted(known.all)) or "none"
+        raise ClusterError(
+            "no-disk",
+            f"{disk} is not reserved for this node alone after the takeover (keys: {keys}); check it with sg_persist",
+            retryable=True,
+        )
     return True
 
 
@@ -154,9 +163,16 @@ def is_reserved(disk: str, key: int) -> bool:
 
 
 def holds(kernel: Reservations, key: int) -> bool:
-    """Like :func:`is_reserved`, for an open disk. Returns True if the disk does not report its holder."""
-    known = kernel.registrants()
-    return known is None or known.holder == key
+    """Like :func:`is_reserved`, for an open disk."""
+    if (known := kernel.registrants()) is not None:
+        return known.holder == key
+    try:
+        kernel.reserve(key)  # The holder may repeat this. A machine that was preempted is refused.
+    except ClusterError as error:
+        if error.code != "reservation-conflict":
+            raise
+        return False
+    return True
 
 
 def release_reservation(disk: str, key: int) -> None:

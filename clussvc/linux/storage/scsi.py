@@ -16,6 +16,10 @@ BUSY: Final = 0x08
 CONFLICT: Final = 0x18
 """RESERVATION CONFLICT."""
 TASK_SET_FULL: Final = 0x28
+ACA_ACTIVE: Final = 0x30
+TASK_ABORTED: Final = 0x40
+TRY_AGAIN: Final = (BUSY, TASK_SET_FULL, ACA_ACTIVE, TASK_ABORTED)
+"""The statuses after which a command should be repeated a little later."""
 
 NOT_READY: Final = 0x2
 ILLEGAL_REQUEST: Final = 0x5
@@ -28,6 +32,8 @@ RESERVE: Final = 1
 RELEASE: Final = 2
 CLEAR: Final = 3
 PREEMPT: Final = 4
+PREEMPT_AND_ABORT: Final = 5
+"""Also cancels the commands that the disk has already accepted from the victim. Some targets, such as tgt, lack it."""
 REGISTER_AND_IGNORE: Final = 6
 READ_KEYS: Final = 0
 READ_RESERVATION: Final = 1
@@ -40,6 +46,8 @@ PERSISTENT_RESERVE_IN_BYTES: Final = 8_192
 MODE_SENSE_BYTES: Final = 192
 CAPACITY_BYTES: Final = 32
 
+_READY_SOON: Final = (0x0401, 0x0407, 0x040A)
+"""Becoming ready, an operation in progress, and a change of the path's access state (ALUA)."""
 _RESERVE_OUT = struct.Struct(">QQIBBH")
 _SENSE = re.compile(r"SENSE KEY:.*?\((?P<key>\d+)\) ASCQ:.*?\(0x(?P<ascq>[0-9a-fA-F]+)\)")
 
@@ -55,7 +63,7 @@ class Sense:
     @property
     def is_retryable(self) -> bool:
         """True if the same command may succeed when repeated."""
-        return self.key in (UNIT_ATTENTION, ABORTED_COMMAND) or (self.key == NOT_READY and self.ascq == 0x0401)
+        return self.key in (UNIT_ATTENTION, ABORTED_COMMAND) or (self.key == NOT_READY and self.ascq in _READY_SOON)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,9 +82,10 @@ def sense_of(text: str) -> Sense | None:
     return Sense(key=int(found["key"]), ascq=int(found["ascq"], 16)) if found else None
 
 
-def sense_key(sense: bytes) -> int:
-    """Return the sense key of raw sense data, which have the fixed or the descriptor format."""
-    return sense[1 if sense[0] & 0x7E == 0x72 else 2] & 0x0F
+def parse_sense(sense: bytes) -> Sense:
+    """Parse raw sense data, which have the descriptor or the fixed format."""
+    key_at, code_at = (1, 2) if sense[0] & 0x7E == 0x72 else (2, 12)
+    return Sense(key=sense[key_at] & 0x0F, ascq=int.from_bytes(sense[code_at : code_at + 2]))
 
 
 # --- Commands ---------------------------------------------------------------------------------------------------------

@@ -9,14 +9,13 @@ from collections.abc import Callable
 from typing import Final
 
 from clussvc.linux.storage import scsi
+from clussvc.linux.storage.retries import Retries
 from clussvc.ports import Registrants
 
 SG_IO: Final = 0x2285
 COMMAND_TIMEOUT_MS: Final = 5_000
-ATTENTIONS_MAX: Final = 8
-"""Maximum number of unit attentions (changed registrations, a reset) that a SCSI disk reports before it executes a
-command. The command must be repeated after each.
-"""
+HOST_TRY_AGAIN: Final = (0x02, 0x08, 0x0B, 0x0C, 0x0D)
+"""The adapter's statuses DID_BUS_BUSY, DID_RESET, DID_SOFT_ERROR, DID_IMM_RETRY and DID_REQUEUE."""
 _TO_DEVICE, _FROM_DEVICE = -2, -3
 _SENSE_BYTES: Final = 96
 
@@ -72,17 +71,21 @@ def registrants(file: int, ioctl: Ioctl = ioctl_status) -> Registrants:
 
 def _query(file: int, command: bytes, ioctl: Ioctl) -> bytes:
     answer = ctypes.create_string_buffer(scsi.PERSISTENT_RESERVE_IN_BYTES)
-    if not _execute(file, command, _FROM_DEVICE, answer, ioctl):
+    if not _execute(file, command, _FROM_DEVICE, answer, ioctl, Retries()):
         raise OSError(errno.EIO, f"status {scsi.CONFLICT:#x}")
     return answer.raw
 
 
-def send(file: int, command: bytes, data: bytes, ioctl: Ioctl = ioctl_status) -> bool:
+def send(file: int, command: bytes, data: bytes, ioctl: Ioctl = ioctl_status, *, patient: bool = True) -> bool:
     """Send a command with data. Returns False for a reservation conflict. A disk that lacks it causes EOPNOTSUPP."""
-    return _execute(file, command, _TO_DEVICE, ctypes.create_string_buffer(data, len(data)), ioctl)
+    return _execute(
+        file, command, _TO_DEVICE, ctypes.create_string_buffer(data, len(data)), ioctl, Retries(patient=patient)
+    )
 
 
-def _execute(file: int, command: bytes, direction: int, data: ctypes.Array[ctypes.c_char], ioctl: Ioctl) -> bool:
+def _execute(
+    file: int, command: bytes, direction: int, data: ctypes.Array[ctypes.c_char], ioctl: Ioctl, retries: Retries
+) -> bool:
     sense = ctypes.create_string_buffer(_SENSE_BYTES)
     words = ctypes.create_string_buffer(command, len(command))
     header = ScsiCommand(
@@ -96,16 +99,23 @@ def _execute(file: int, command: bytes, direction: int, data: ctypes.Array[ctype
         sense=ctypes.addressof(sense),
         timeout_ms=COMMAND_TIMEOUT_MS,
     )
-    for _ in range(ATTENTIONS_MAX + 1):
+    while True:
         argument = bytearray(header)
-        failed = ioctl(file, SG_IO, argument)
+        if ioctl(file, SG_IO, argument):
+            raise OSError(errno.ENOTTY, "its driver does not pass SCSI commands on")
         reply = ScsiCommand.from_buffer(argument)
-        if not (failed or reply.status or reply.host_status):
+        if not (reply.status or reply.host_status):
             return True
         if reply.status == scsi.CONFLICT:
             return False
-        if reply.status != scsi.CHECK_CONDITION:
-            break
-        if scsi.sense_key(sense.raw) == scsi.ILLEGAL_REQUEST:
-            raise OSError(errno.EOPNOTSUPP, "the disk does not support the command")
-    raise OSError(errno.EIO, f"status {reply.status:#x}, host status {reply.host_status:#x}")
+        is_busy = reply.status in scsi.TRY_AGAIN or reply.host_status in HOST_TRY_AGAIN
+        if reply.status == scsi.CHECK_CONDITION:
+            condition = scsi.parse_sense(sense.raw)
+            if condition.key == scsi.ILLEGAL_REQUEST:
+                raise OSError(errno.EOPNOTSUPP, "the disk does not support the command")
+            if retries.at_once():
+                continue
+            is_busy = condition.is_retryable
+        if not (is_busy and retries.after_pause()):
+            statuses = f"status {reply.status:#x}, host status {reply.host_status:#x}"
+            raise OSError(errno.EIO, f"it stays busy ({statuses})" if is_busy else statuses)

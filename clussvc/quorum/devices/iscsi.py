@@ -18,7 +18,6 @@ import ctypes
 import hashlib
 import re
 import socket
-import time
 from functools import cache
 from typing import Any, Final
 
@@ -26,6 +25,7 @@ import structlog
 
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.storage import scsi
+from clussvc.linux.storage.retries import Retries
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.disk.layout import SECTOR_BYTES
@@ -33,9 +33,6 @@ from clussvc.quorum.disk.layout import SECTOR_BYTES
 LIBRARIES: Final = ("libiscsi.so.11", "libiscsi.so.10", "libiscsi.so.9", "libiscsi.so.8", "libiscsi.so.7")
 DEFAULT_PORT: Final = 3260
 TRANSFER_BYTES_MAX: Final = 256 * 1024
-ATTENTIONS_MAX: Final = 8
-"""Maximum number of retries of a command after unit attentions or busy replies."""
-BUSY_PAUSE_S: Final = 0.02
 TEMPORARY_KEY_BIT: Final = 1 << 39
 """Distinguishes the temporary key with which a new session recovers its registration from every node's key."""
 
@@ -277,7 +274,12 @@ class IscsiDevice:
         self._reserve_out("reserve", scsi.RESERVE, key, 0)
 
     def preempt(self, key: int, victim: int) -> None:
-        self._reserve_out("preempt", scsi.PREEMPT, key, victim)
+        try:
+            self._reserve_out("preempt", scsi.PREEMPT_AND_ABORT, key, victim)
+        except ClusterError as error:
+            if error.code != "device-unsuitable":
+                raise
+            self._reserve_out("preempt", scsi.PREEMPT, key, victim)
 
     def release(self, key: int) -> None:
         try:
@@ -307,7 +309,7 @@ class IscsiDevice:
                 raise
         self.register(key ^ TEMPORARY_KEY_BIT)
         try:
-            self.preempt(key ^ TEMPORARY_KEY_BIT, key)
+            self._reserve_out("preempt", scsi.PREEMPT, key ^ TEMPORARY_KEY_BIT, key)
             self._registration(scsi.REGISTER, key ^ TEMPORARY_KEY_BIT, key)
         except ClusterError as error:
             if error.code == "reservation-conflict":
@@ -359,8 +361,8 @@ class IscsiDevice:
 
         Raises _UnsupportedError for an unsupported command, and ClusterError as described in QuorumDevice.
         """
-        reason = "it is busy"
-        for attempt in range(ATTENTIONS_MAX + 1):
+        reason, retries = "it is busy", Retries()
+        while True:
             status, sense, text = self._send(command, data, answer)
             if status == scsi.GOOD:
                 return
@@ -369,7 +371,7 @@ class IscsiDevice:
                     "reservation-conflict",
                     f"quorum disk {self._url} does not allow this node to {what}: another node has reserved it",
                 )
-            if status not in (scsi.CHECK_CONDITION, scsi.BUSY, scsi.TASK_SET_FULL):
+            if status not in (scsi.CHECK_CONDITION, *scsi.TRY_AGAIN):
                 raise self._lost(f"status {status:#x} for the request to {what}")
             if status == scsi.CHECK_CONDITION:
                 reason = f"it failed to {what}: {text}"
@@ -377,8 +379,10 @@ class IscsiDevice:
                     raise _UnsupportedError(f"quorum disk {self._url} failed to {what}: {text}")
                 if sense is None or not sense.is_retryable:
                     break
-            if status != scsi.CHECK_CONDITION or (sense is not None and sense.key == scsi.NOT_READY):
-                time.sleep(BUSY_PAUSE_S * (attempt + 1))
+                if sense.key != scsi.NOT_READY and retries.at_once():
+                    continue
+            if not retries.after_pause():
+                break
         raise self._lost(reason)
 
     def _send(

@@ -18,7 +18,7 @@ from typing import Final, TypeVar
 from clussvc.linux.storage import scsi
 from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.multipath.paths import ANSWER_LIMIT_S, Call, DiskPath, is_idle
-from clussvc.linux.storage.multipath.registration import is_registered
+from clussvc.linux.storage.multipath.registration import is_registered, preempt
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.block_device import ExclusiveDevice
@@ -158,7 +158,7 @@ class MultipathDevice(ExclusiveDevice):
         return path.registrants().holder == self._key != 0 and path.send(scsi.PREEMPT, self._key, self._key)
 
     def preempt(self, key: int, victim: int) -> None:
-        self._as_registrant(lambda path: path.send(scsi.PREEMPT, key, victim), "take over")
+        self._as_registrant(lambda path: preempt(path, key, victim), "take over")
 
     def release(self, key: int) -> None:
         # Only the reservation keeps an abandoned write from the disk. The next owner preempts it.

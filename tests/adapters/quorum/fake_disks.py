@@ -17,6 +17,7 @@ from clussvc.linux.storage.reservations import (
     NVME_ID,
     NVME_IO,
     PREEMPT,
+    PREEMPT_ABORT,
     REGISTER,
     RELEASE,
     RESERVE,
@@ -183,10 +184,10 @@ class KernelDisk:
             case _ if request == RELEASE:
                 key, kind, _ = struct.unpack("=QII", argument)
                 return state.release(machine, key)
-            case _ if request == PREEMPT:
+            case _ if request in (PREEMPT, PREEMPT_ABORT):
                 key, victim, kind, _ = struct.unpack("=QQII", argument)
                 assert kind == 3, "write exclusive, registrants only"
-                return state.preempt(machine, key, victim)
+                return state.preempt(machine, key, victim, abort=request == PREEMPT_ABORT)
             case _ if request == CLEAR:
                 key, _, _ = struct.unpack("=QII", argument)
                 return state.clear(machine, key)

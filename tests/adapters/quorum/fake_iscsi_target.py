@@ -239,8 +239,8 @@ class FakeIscsiTarget:
                 return known.release(nexus, key)
             case 3:
                 return known.clear(nexus, key)
-            case 4:
-                return known.preempt(nexus, key, other)
+            case 4 | 5:
+                return known.preempt(nexus, key, other, abort=action == 5)
         return BAD_FIELD
 
 

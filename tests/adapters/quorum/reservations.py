@@ -21,6 +21,8 @@ class Reservations:
     generation: int = 0
     preempted: list[Hashable] = field(default_factory=list)
     """The nexuses that have yet to be notified of their preemption."""
+    aborted: int = 0
+    """The key whose commands the last preemption has cancelled."""
 
     def register(self, nexus: Hashable, key: int, new: int, *, ignore: bool) -> int:
         """REGISTER, or REGISTER AND IGNORE EXISTING KEY."""
@@ -58,11 +60,12 @@ class Reservations:
         self.generation += 1
         return GOOD
 
-    def preempt(self, nexus: Hashable, key: int, victim: int) -> int:
-        """PREEMPT."""
+    def preempt(self, nexus: Hashable, key: int, victim: int, *, abort: bool = False) -> int:
+        """PREEMPT, or PREEMPT AND ABORT."""
         victims = [each for each, theirs in self.keys.items() if theirs == victim]
         if self.keys.get(nexus) != key or not victims:
             return CONFLICT
+        self.aborted = victim if abort else 0
         held = self.holder in victims
         for each in victims:
             if each != nexus:

@@ -21,6 +21,7 @@ from clussvc.linux.storage.reservations import (
     NVME_ID,
     NVME_IO,
     PREEMPT,
+    PREEMPT_ABORT,
     REGISTER,
     RELEASE,
     RESERVE,
@@ -165,6 +166,15 @@ def test_a_hard_error_is_reported_without_retries(odd: FakeIscsiTarget, sense: t
     device.close()
 
 
+def test_a_preemption_cancels_the_commands_of_the_victim(odd: FakeIscsiTarget) -> None:
+    odd.reservations.register("victim", 0, 11, ignore=True)
+    device = connect(odd)
+    device.register(22)
+    device.preempt(22, 11)
+    assert odd.reservations.aborted == 11
+    device.close()
+
+
 def test_a_target_that_is_always_busy_is_lost(odd: FakeIscsiTarget) -> None:
     device = connect(odd)
     odd.quirks.busy = 1_000
@@ -288,15 +298,16 @@ def test_the_ioctls_match_the_kernel_header(tmp_path: Path) -> None:
     def ioctl(file: int, request: int, argument: bytearray) -> int:
         if request == NVME_ID:
             raise OSError(errno.ENOTTY, "Inappropriate ioctl for device")
-        forms = {REGISTER: "=QQII", RESERVE: "=QII", RELEASE: "=QII", PREEMPT: "=QQII", CLEAR: "=QII"}
+        forms = {REGISTER: "=QQII", RESERVE: "=QII", RELEASE: "=QII", PREEMPT_ABORT: "=QQII", CLEAR: "=QII"}
         asked.append((request, struct.unpack(forms[request], argument)))
         return status
 
-    assert [hex(number) for number in (REGISTER, RESERVE, RELEASE, PREEMPT, CLEAR)] == [
+    assert [hex(number) for number in (REGISTER, RESERVE, RELEASE, PREEMPT, PREEMPT_ABORT, CLEAR)] == [
         "0x401870c8",
         "0x401070c9",
         "0x401070ca",
         "0x401870cb",
+        "0x401870cc",
         "0x401070cd",
     ]
     place = tmp_path / "disk"
@@ -312,7 +323,7 @@ def test_the_ioctls_match_the_kernel_header(tmp_path: Path) -> None:
     assert asked[1:] == [
         (REGISTER, (0, 7, 1, 0)),
         (RESERVE, (7, 3, 0)),
-        (PREEMPT, (7, 9, 3, 0)),
+        (PREEMPT_ABORT, (7, 9, 3, 0)),
         (RELEASE, (7, 3, 0)),
         (CLEAR, (7, 0, 0)),
         (REGISTER, (7, 0, 1, 0)),
@@ -322,7 +333,7 @@ def test_the_ioctls_match_the_kernel_header(tmp_path: Path) -> None:
     with pytest.raises(ClusterError) as caught:
         device.reserve(7)
     assert caught.value.code == "reservation-conflict"
-    status = 0xE0000
+    status = 0x10000
     with pytest.raises(ClusterError) as caught:
         device.reserve(7)
     assert caught.value.code == "device-lost"

@@ -14,6 +14,7 @@ import time
 import weakref
 from collections import Counter
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final, Generic, Protocol, TypeVar, cast
 
 from clussvc.linux.storage import scsi, scsi_generic
@@ -68,13 +69,16 @@ class ScsiPath:
 
     def send(self, action: int, key: int, other: int = 0) -> bool:
         command, registers = scsi.persistent_reserve_out(action), action in (scsi.REGISTER, scsi.REGISTER_AND_IGNORE)
+        # A release does not wait for a busy disk: repeated late, it could undo this node's next takeover.
+        releasing = (registers and not other) or (action == scsi.PREEMPT and key == other)
+        send = partial(scsi_generic.send, self._file, command, patient=not releasing)
         try:
-            return scsi_generic.send(self._file, command, scsi.reserve_parameters(key, other, persistent=registers))
+            return send(scsi.reserve_parameters(key, other, persistent=registers))
         except OSError as error:
             if error.errno != errno.EOPNOTSUPP or not registers:
                 raise
         # Some disks cannot keep registrations across a power failure.
-        return scsi_generic.send(self._file, command, scsi.reserve_parameters(key, other, persistent=False))
+        return send(scsi.reserve_parameters(key, other, persistent=False))
 
     def read(self, at: int, size: int) -> bytes:
         # Direct I/O needs an aligned buffer.

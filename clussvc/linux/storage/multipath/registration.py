@@ -35,7 +35,7 @@ def take_over(paths: Sequence[DiskPath], disk: str, key: int, grace_s: float = G
         answers = responders(paths, grace_s)
         former_owners(answers[0].result(), disk, key)
         calls = call_all([each.path for each in answers], lambda path: _register(path, key), grace_s=ANSWER_LIMIT_S)
-        if all(each.is_unsupported for each in calls):
+        if not answers[0].result().all and all(each.is_unsupported for each in calls):
             return set()
         # A registration that is still under way could take effect after this node has been preempted.
         if not all(each.wait(0) for each in calls):
@@ -63,6 +63,16 @@ def unregister(path: DiskPath, key: int) -> bool:
     return path.send(scsi.REGISTER, key, 0)
 
 
+def preempt(path: DiskPath, key: int, victim: int) -> bool:
+    """Remove another node's key, and cancel its outstanding commands if the disk can. False means a conflict."""
+    try:
+        return path.send(scsi.PREEMPT_AND_ABORT, key, victim)
+    except OSError as error:
+        if error.errno != errno.EOPNOTSUPP:
+            raise
+    return path.send(scsi.PREEMPT, key, victim)
+
+
 def seize(path: DiskPath, disk: str, key: int) -> bool:
     """Preempt all former owners through a registered path, and return whether only this key is left, as the holder."""
     for _ in range(ATTEMPTS):
@@ -71,7 +81,7 @@ def seize(path: DiskPath, disk: str, key: int) -> bool:
         if not others and known.holder == key:
             return True
         for other in others:
-            path.send(scsi.PREEMPT, key, other)
+            preempt(path, key, other)
         if known.holder not in others:
             path.send(scsi.RESERVE, key)
     return False

@@ -153,7 +153,7 @@ def _reserve(resource: Resource, disk: str, record_step: RecordStep, handles: Ha
     resource.log_information(f"{disk} has no SCSI reservation: only the cluster keeps other nodes from using it")
 
 
-def find_fault(record: Mapping[str, Any], size_before: int) -> str:
+def find_fault(resource: Resource, record: Mapping[str, Any], size_before: int) -> str:
     """Report a disk that has shrunk or lost its reservation; else return "". Raises OSError if it cannot be read."""
     read_directly(record["device"])
     size = size_of(record["below"])
@@ -164,11 +164,22 @@ def find_fault(record: Mapping[str, Any], size_before: int) -> str:
     if size < size_before:
         return f"the disk has shrunk from {size_before} to {size} bytes"
     disk = record.get("reserved")
-    if disk and not reserved_disks.is_reserved(disk, record["key"]):
+    if disk and _has_lost_reservation(resource, disk, record["key"]):
         return f"another machine has taken the reservation of {disk}"
     if name := multipath_disks.lost_reservation(record):
         return f"another machine has taken the reservation of the multipath device {name}"
     return ""
+
+
+def _has_lost_reservation(resource: Resource, disk: str, key: int) -> bool:
+    """Check the reservation. A disk that is too busy to report it still enforces it, so that is only a warning."""
+    try:
+        is_reserved = reserved_disks.is_reserved(disk, key)
+    except ClusterError as error:
+        resource.raise_warning("reservation", f"its reservation cannot be checked: {error.message}")
+        return False
+    resource.clear_warning("reservation")
+    return not is_reserved
 
 
 def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) -> int:

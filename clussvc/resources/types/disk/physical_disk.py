@@ -258,7 +258,7 @@ class PhysicalDisk(ResourceType):
         if fault is None and self._undo_record is not None:
             try:
                 file_systems.sync_mount_point(self._undo_record["point"])
-                fault = layers.find_fault(self._undo_record, self._size) or None
+                fault = layers.find_fault(self.resource, self._undo_record, self._size) or None
                 self._size = layers.follow_growth(self.resource, self._undo_record, self._size)
                 self._check_space(self._undo_record["point"])
             except OSError as error:

@@ -95,8 +95,8 @@ class FakePath:
         with self._request("send") as state:
             if action in (scsi.REGISTER, scsi.REGISTER_AND_IGNORE):
                 return state.register(self, key, other, ignore=action == scsi.REGISTER_AND_IGNORE) == GOOD
-            if action == scsi.PREEMPT:
-                return state.preempt(self, key, other) == GOOD
+            if action in (scsi.PREEMPT, scsi.PREEMPT_AND_ABORT):
+                return state.preempt(self, key, other, abort=action == scsi.PREEMPT_AND_ABORT) == GOOD
             requests = {scsi.RESERVE: state.reserve, scsi.RELEASE: state.release, scsi.CLEAR: state.clear}
             return requests[action](self, key) == GOOD
 

@@ -39,6 +39,24 @@ def test_a_takeover_removes_all_paths_of_the_former_owner() -> None:
     take_over(second, "disk", TWO, NEVER_S)
 
     assert [False, False, True, True] == [each.may_write for each in first + second]
+    assert ONE == disk.state.aborted
+
+
+def test_a_disk_that_cannot_abort_is_still_taken_over(monkeypatch: pytest.MonkeyPatch) -> None:
+    disk = Target()
+    take_over(disk.paths(1), "disk", ONE, NEVER_S)
+    path = disk.paths(2)[0]
+    send = path.send
+
+    def without_abort(action: int, key: int, other: int = 0) -> bool:
+        if action == scsi.PREEMPT_AND_ABORT:
+            raise OSError(errno.EOPNOTSUPP, "unknown command")
+        return send(action, key, other)
+
+    monkeypatch.setattr(path, "send", without_abort)
+
+    assert take_over([path], "disk", TWO, NEVER_S)
+    assert [TWO] == disk.keys
 
 
 def test_a_silent_path_does_not_block_a_takeover_and_gets_no_registration() -> None:

@@ -71,4 +71,4 @@ def test_lost_paths_are_reported(tree: Tree) -> None:
 
 @pytest.mark.parametrize("sense", ["70 00 05 00", "f0 00 25 00", "72 05 20 00"])
 def test_both_formats_of_sense_data_are_understood(sense: str) -> None:
-    assert scsi.ILLEGAL_REQUEST == scsi.sense_key(bytes.fromhex(sense))
+    assert scsi.ILLEGAL_REQUEST == scsi.parse_sense(bytes.fromhex(sense)).key
