@@ -78,6 +78,9 @@ client does.
 UNREACHABLE_S = 1.0
 """A peer that is reconnected within this time is not reported as unreachable."""
 
+STALLED_TIMEOUTS = 2
+"""After this many retransmissions in a row, which take 0.6 s or more, a connection is reported before it breaks."""
+
 QUEUE_MESSAGES_MAX = 4_096
 QUEUE_BYTES_MAX = 32 * 1024 * 1024
 """Limits of each peer's send queue. Further messages are dropped, and the log protocol retransmits them."""
@@ -303,12 +306,17 @@ class StreamTransport:
         """Return the peers that have been unreachable for some time, each with the reason."""
         now_s = time.monotonic()
         with self._lock:
-            return {
+            connections = [(peer.node_id, peer.connection) for peer in self._peers.values()]
+            errors = {
                 peer.node_id: peer.last_error
                 for peer in self._peers.values()
                 if not (peer.connected and now_s - peer.changed_s >= SETTLED_S)
                 and now_s - peer.missed_s >= UNREACHABLE_S
             }
+        for node_id, connection in connections:
+            if connection is not None and connection.timeouts >= STALLED_TIMEOUTS:
+                errors[node_id] = "the data that it is sent are not acknowledged; check the firewalls and the MTU"
+        return errors
 
     # --- the loop's thread ------------------------------------------------------------------------------------------
 

@@ -82,12 +82,17 @@ class TlsConnection:
     @property
     def stalled(self) -> bool:
         """Whether the kernel is retransmitting after a timeout, or its keepalive probes are unanswered."""
+        return self.timeouts > 0
+
+    @property
+    def timeouts(self) -> int:
+        """How many retransmissions or keepalive probes in a row are unanswered. A slow reader causes none."""
         with self._lock:
             try:
                 _, _, retransmits, probes = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 4)
             except OSError:
-                return True
-        return bool(retransmits or probes)
+                return 1
+        return max(retransmits, probes)
 
     # --- Reading ------------------------------------------------------------------------------------------------------
 

@@ -93,6 +93,9 @@ class CoordinatorRole:
         if self._quorum.disk is None:
             # Winning a quorum disk takes a disk lease, which already gives the other nodes time to return.
             self._stall_grace.observe(until_ms, context.timing, context.now_ms)
+        if config is not None and context.leader.here:
+            spared = self._stall_grace.spared(config.nodes, context.table, context.timing, context.now_ms)
+            self._health.links.coordinate(config, healthy=self._health.healthy, spared=spared)
         if config is None or until_ms <= context.now_ms:
             self._fencing.quorum_lost(context.now_ms)
             return
@@ -119,7 +122,7 @@ class CoordinatorRole:
         context, quorum, now_ms = self._context, self._quorum, self._context.now_ms
         blocked = self._fencing.blocked_nodes(config, context.table, now_ms)
         cut_off = still_fenced_nodes(config, context.table, now_ms)
-        unavailable = {**cut_off, **self._health.unhealthy_nodes(config), **blocked}
+        unavailable = {**self._health.links.unfit, **cut_off, **self._health.unhealthy_nodes(config), **blocked}
         request = context.admission.open_request
         return coordinate(
             config,
@@ -135,6 +138,7 @@ class CoordinatorRole:
             plan_due=self._replanning.due(config, unavailable, now_ms),
             fenced=(*fenced, *declare_waiting_down(config, blocked)),
             unfit=unavailable,
+            excluded=self._health.links.excluded,
             unstarted=self._start_timeouts.overdue(config, now_ms),
             uptime=self.uptime,
             down_ms=self._down_timers.down_ms(now_ms),

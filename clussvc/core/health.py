@@ -9,16 +9,27 @@ from collections.abc import Mapping
 
 from clussvc.core.context import NodeContext
 from clussvc.core.disks import space_shortage
+from clussvc.core.links import LinkSupervisor
 from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import NodeDown, ReportNodeFault
-from clussvc.membership.link_diagnosis import LinkDiagnosis, LogLag, NodeLabel, diagnose_self, unhealthy_nodes
+from clussvc.membership.heartbeat import NOTES_LEVEL
+from clussvc.membership.link_diagnosis import (
+    SHOW_AFTER_MS,
+    LinkDiagnosis,
+    LogLag,
+    NodeLabel,
+    diagnose_self,
+    unhealthy_nodes,
+)
+from clussvc.membership.links.working_set import settle_ms
 from clussvc.membership.node_health import LogContact, NodeHealth, NodeProbeResult, SurvivorQuorum
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.model.view import LinkFault
 
 
 class HealthSupervisor:
@@ -29,6 +40,7 @@ class HealthSupervisor:
     ) -> None:
         self._context, self._quorum, self._network = context, quorum, network
         self.own = NodeHealth(context.node, probe)
+        self.links = LinkSupervisor(context, quorum)
         self.diagnosis = LinkDiagnosis()
         self.lost_log = False
         """Whether this node has lost its Raft log and waits for a new one. Only messages depend on it."""
@@ -58,8 +70,11 @@ class HealthSupervisor:
     def suppresses_heartbeats(self) -> bool:
         """Whether this node must send no heartbeats now, so that it is declared down."""
         context, quorum = self._context, self._quorum.settings
-        if context.phase is not NodePhase.ASKING:
+        if context.phase is not NodePhase.ASKING or not self.own.withdrawn:
             return False
+        needs_tie = context.config is not None and context.config.witness_open and self.own.probe.unwritable
+        if not needs_tie and all(heartbeat.level >= NOTES_LEVEL for heartbeat in self.links.matrix.heard.values()):
+            return False  # They can exclude this node by themselves.
         stuck = quorum.replicated and self.own.probe.stuck
         if context.leader.here and not stuck:
             return False
@@ -72,6 +87,7 @@ class HealthSupervisor:
         leader, is_leader = context.coordinator, context.leader.here
         if contact.index != context.index or contact.leader != leader or contact.is_leader != is_leader:
             contact = self._contact = LogContact(leader=leader, is_leader=is_leader, index=context.index)
+        self.links.observe(own.probe.unreachable)
         own.evaluate(contact, context.table, self._survivor_quorum, context.timing, context.now_ms)
         if own.withdrawn or not own.must_withdraw(context.timing, context.now_ms):
             return ""
@@ -112,6 +128,11 @@ class HealthSupervisor:
             context.propose("gone", down)
 
     # --- all nodes --------------------------------------------------------------------------------------------------
+
+    @property
+    def link_faults(self) -> tuple[LinkFault, ...]:
+        """The link faults to show. A node without a log sends no heartbeats, which is no fault of its links."""
+        return () if self.lost_log else self.links.faults(max(SHOW_AFTER_MS, settle_ms(self._context.timing)))
 
     def unhealthy_nodes(self, config: Config) -> Mapping[NodeId, str]:
         """Return the nodes that must not be given groups, each with the reason."""

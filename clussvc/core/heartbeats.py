@@ -46,6 +46,7 @@ class HeartbeatControl:
             healthy=health.healthy,
             fault=health.fault,
             suppressed=not admission.active and health.suppresses_heartbeats,
+            notes=health.links.notes,
         )
         watched: tuple[NodeId, ...] = ()
         if context.leader.here and context.config is not None and payload.phase is NodePhase.MEMBER:

@@ -14,6 +14,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ``resources``     resource monitors, their reports and the owned groups
 ``health``        node health and link diagnosis
 ``disks``         full data directories
+``links``         partial network faults: handover and exclusion
 ``heartbeats``    the heartbeat payload and changes of the timing profile
 ``timing``        measured delays, stall reports and the profile ``auto``
 ``coordination``  the log leader's regroup, placement and fencing
@@ -293,6 +294,7 @@ class NodeCore:
                 )
                 for peer in self._network.peers
             },
+            links=self._health.link_faults,
             resources=self._resources.groups.views(now_ms),
             suspended=self._resources.suspended.views(now_ms),
             witness_problem=quorum.witness_problem,
@@ -399,6 +401,8 @@ class NodeCore:
             case LeadershipChanged():
                 leader = self._context.leader
                 leader.node, leader.here, leader.members = event.leader, event.is_leader, event.members
+                if not leader.here:
+                    self._health.links.step_down()
                 self._coordinator.replan()
             case SlowDisksChanged():
                 self._context.leader.slow_disks = event.sync_ms
@@ -452,6 +456,8 @@ class NodeCore:
                 self._timing.measure_heartbeat(received, silent_ms)
             if disk is not None:
                 disk.record_heartbeat(received)
+            if received.heartbeat.notes:
+                self._health.links.read_notes(received.heartbeat)
             late = table.record(received) and silent_ms is not None and silent_ms > returned_ms
             if late and received.heartbeat.phase is not NodePhase.STOPPED:
                 self._heartbeats.sender.peer_returned()
@@ -613,6 +619,9 @@ class NodeCore:
             return
         if reason := context.admission.membership_end_reason(member):
             self._release(reason, suspend=member is not None)
+        elif reason := self._health.links.membership_end_reason(context.config):
+            self._resources.declared_down()
+            self._release(reason, suspend=True)
         elif (
             context.admission.open_request
             and member is not None
@@ -692,12 +701,16 @@ class NodeCore:
             self._outages.step()
             if admission.phase is NodePhase.STOPPED:
                 return
-        is_writable = not self._health.own.probe.unwritable
+        is_writable, links = not self._health.own.probe.unwritable, self._health.links
         if quorum.disk is not None:
             client_networks = network.client_networks_working if is_writable else 0
-            quorum.manage_disk(holds_nothing=resources.holds_nothing, client_networks=client_networks)
+            quorum.manage_disk(
+                holds_nothing=resources.holds_nothing, client_networks=client_networks, links=links.matrix
+            )
         has_lost_clients = context.config is not None and context.config.witness_open and network.has_lost_clients
-        quorum.manage_witness(goes_last=has_lost_clients or self._health.own.withdrawn, is_writable=is_writable)
+        quorum.manage_witness(
+            goes_last=has_lost_clients or self._health.own.withdrawn, is_writable=is_writable, stranded=links.stranded
+        )
         if (confirmation := self._tie.step(has_lost_clients=has_lost_clients)) is not None:
             self._command_arrived(confirmation)
         self._heartbeats.check_timing_trial()

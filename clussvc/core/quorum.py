@@ -12,6 +12,8 @@ from clussvc.core.context import NodeContext
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportNodeFault
 from clussvc.membership.failure_quorum import FailureQuorum
+from clussvc.membership.links.matrix import LinkMatrix
+from clussvc.membership.links.working_set import Durations
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.missing_votes import describe_missing_votes
@@ -21,6 +23,7 @@ from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.model.states import NodePhase
 from clussvc.model.witness import Witness, WitnessTie
 from clussvc.quorum.device_access import QuorumAccess
+from clussvc.quorum.disk.arbitration import DEMANDS_DISK
 from clussvc.quorum.disk.messages import (
     DiskChecked,
     DiskLeaseRenewed,
@@ -58,6 +61,7 @@ class QuorumState:
         """The last SeekQuorumDisk action given to the quorum disk log."""
         self._loses_tie = False
         """Whether this owner of the quorum disk is cut off from a half that is preferred to its own."""
+        self._one_way_owners: Durations[NodeId] = Durations()
         self.access = QuorumAccess(context.node)
         self.witness = WitnessClient(context.node, context.now_ms)
         self._watched_witness: Witness | None = None
@@ -217,7 +221,7 @@ class QuorumState:
         if allowed_at_level(context.config, update := ReportNodeFault(node=context.node, because=text)):
             context.propose("disk rewritten", update)
 
-    def manage_disk(self, *, holds_nothing: bool, client_networks: int) -> None:
+    def manage_disk(self, *, holds_nothing: bool, client_networks: int, links: LinkMatrix) -> None:
         """Seek or release the quorum disk; see :mod:`clussvc.quorum.disk_ownership`."""
         context, config, disk = self._context, self._context.config, self.disk
         assert disk is not None
@@ -226,20 +230,31 @@ class QuorumState:
         evicted = disk.owns and config is not None and context.node in config.evicted
         if (disk.yields_to is not None or evicted) and holds_nothing:
             self.release_disk()
+        one_way = self._owner_is_one_way(links)
         wanted = (
             context.phase in (NodePhase.ASKING, NodePhase.MEMBER)
             and not disk.owns
             and (config is None or may_own_quorum_disk(config, context.node))
-            and context.now_ms >= disk.suspects_at_ms(context.table)
+            and (one_way or context.now_ms >= disk.suspects_at_ms(context.table))
         )
         if disk.owns and disk.yields_to is None:
             self._loses_tie = config is not None and self._other_half_is_preferred(config, disk.suspect_ms)
-        if disk.owns and self._loses_tie:
+        if disk.owns and (self._loses_tie or one_way):
             # An owner without client networks yields to a live node that asks for the disk.
             client_networks = 0
+        elif one_way and client_networks:
+            client_networks = DEMANDS_DISK
         if (wanted, client_networks) != (self._seeking.wanted, self._seeking.client_networks):
             self._seeking = SeekQuorumDisk(wanted=wanted, client_networks=client_networks)
             context.actions.append(self._seeking)
+
+    def _owner_is_one_way(self, links: LinkMatrix) -> bool:
+        """Return whether the disk's owner has only sent or only received for a lease, and so cannot serve clients."""
+        context, owners = self._context, []
+        if links.no_heartbeats and self.disk is not None:
+            owners = [context.node] if self.disk.owns else [node for node, each in links.heard.items() if each.grants]
+        self._one_way_owners.update(filter(links.is_one_way, owners), context.now_ms)
+        return bool(self._one_way_owners.lasting(context.timing.lease_ms, context.now_ms))
 
     def _other_half_is_preferred(self, config: Config, suspect_ms: int) -> bool:
         """Return whether exactly half of the nodes that are up have fallen silent, and outrank this half."""
@@ -259,7 +274,7 @@ class QuorumState:
 
     # --- the witness ------------------------------------------------------------------------------------------------
 
-    def manage_witness(self, *, goes_last: bool, is_writable: bool) -> None:
+    def manage_witness(self, *, goes_last: bool, is_writable: bool, stranded: frozenset[NodeId]) -> None:
         """Watch the configured witness, and query it when there is a tie; see :mod:`clussvc.quorum.witness`."""
         context, config, watched = self._context, self._context.config, self._watched_witness
         in_use = config is not None and config.witness.configured and context.node in config.nodes
@@ -275,6 +290,7 @@ class QuorumState:
             leader=context.coordinator,
             goes_last=goes_last,
             is_writable=is_writable,
+            stranded=stranded,
             until_ms=self.until_ms(),
             now_ms=context.now_ms,
         )

@@ -289,6 +289,15 @@ class HeartbeatTable:
         """Return the peers from which this node has received no heartbeat for ``least_ms``."""
         return [node for node, peer in self._peers.items() if now_ms - peer.quiet_from_ms >= least_ms]
 
+    def recent(self, within_ms: int, now_ms: int) -> dict[NodeId, Heartbeat]:
+        """Return the newest heartbeat of each running peer that has been silent for at most this long."""
+        return {
+            node: peer.last
+            for node, peer in self._peers.items()
+            if peer.last is not None and now_ms - peer.quiet_from_ms <= within_ms
+            if peer.last.phase is not NodePhase.STOPPED
+        }
+
     def is_missing(self, node: NodeId, now_ms: int) -> bool:
         """Return whether a peer has been silent for twice the detection time, and no reachable peer hears it either.
 

@@ -8,6 +8,8 @@ Regroup is MSCS's name for the membership protocol (view change) that handles a 
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from clussvc.global_update.apply.members import down_voters_needed
 from clussvc.global_update.updates import ClearQuarantine, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
 from clussvc.membership.failure_quorum import FailureQuorum
@@ -37,12 +39,19 @@ _HEALTHY_MEMBER = NodePhase.MEMBER, HealthFault.NONE
 
 
 def declare_down(
-    config: Config, table: HeartbeatTable, *, node: NodeId, failure_quorum: FailureQuorum, now_ms: int
+    config: Config,
+    table: HeartbeatTable,
+    *,
+    node: NodeId,
+    failure_quorum: FailureQuorum,
+    now_ms: int,
+    excluded: Mapping[NodeId, str] | None = None,
 ) -> tuple[NodeDown, ...]:
     """Return a NodeDown for each node that is proven down.
 
     That is a node that has been silent at the failure quorum for long enough (rule R3), whose restarted service does
-    not request admission, or whose last will or withdrawal has arrived.
+    not request admission, or whose last will or withdrawal has arrived. For one of the ``excluded`` nodes, its report
+    that it runs nothing is enough too. Any other node gets time to rejoin and resume its groups.
     """
     found = []
     suspects = table.suspects(config.timing.lease_ms, now_ms)
@@ -54,7 +63,10 @@ def declare_down(
         if usual and member.id not in suspects:
             # Every proof needs a silence of more than a lease, or a heartbeat that announces something else.
             continue
-        if because := _down_reason(config, table, member, failure_quorum, now_ms):
+        because = _down_reason(config, table, member, failure_quorum, now_ms)
+        if excluded and member.id in excluded and (because or has_released(table, member)):
+            because = f"it was excluded, because {excluded[member.id]}"
+        if because:
             found.append(
                 NodeDown(
                     node=member.id,
@@ -203,7 +215,14 @@ def last_will_received(table: HeartbeatTable, member: Node) -> bool:
 
 
 def withdrawal_received(table: HeartbeatTable, member: Node) -> bool:
-    """Return whether a faulty node reports that it has ended its current incarnation and runs nothing.
+    """Return whether a node has released its groups because of a fault of its own."""
+    heartbeat = table.last(member.id)
+    faulty = heartbeat is not None and heartbeat.fault is not HealthFault.NONE and not heartbeat.attempt
+    return faulty and has_released(table, member)
+
+
+def has_released(table: HeartbeatTable, member: Node) -> bool:
+    """Return whether a node reports that it has ended its current incarnation and runs nothing.
 
     The node reports this only for an incarnation in which it was active, and it can never resume that one. A new
     admission gives it another incarnation, after which the log refuses this NodeDown. It cannot report on an
@@ -212,8 +231,7 @@ def withdrawal_received(table: HeartbeatTable, member: Node) -> bool:
     heartbeat = table.last(member.id)
     return (
         heartbeat is not None
-        and heartbeat.fault is not HealthFault.NONE
-        and (heartbeat.phase, heartbeat.attempt) == (NodePhase.ASKING, 0)
+        and heartbeat.phase is NodePhase.ASKING
         and (heartbeat.boot, heartbeat.incarnation) == (member.boot, member.incarnation)
     )
 

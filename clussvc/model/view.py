@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import Enum, unique
 from typing import Final
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
@@ -30,6 +31,28 @@ class PeerView:
     """Whether it has released its groups, but may still be terminating their resources."""
     missing: bool = False
     """Whether it has been silent for longer than a failover should take, here and at every node that this one hears."""
+
+
+@unique
+class Channel(Enum):
+    """A way in which two nodes communicate."""
+
+    HEARTBEATS = "heartbeats"
+    """UDP, for leases and failure detection."""
+    CONNECTION = "connection"
+    """TCP, for the replicated log and for requests."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LinkFault:
+    """One channel that fails in one direction between two running nodes."""
+
+    sender: NodeId
+    receiver: NodeId
+    channel: Channel
+    duration_ms: int
+    detail: str = ""
+    """The last error of a connection from this node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -91,6 +114,8 @@ class LiveView:
     coordinator: NodeId | None
     index: int
     peers: Mapping[NodeId, PeerView] = field(default_factory=dict)
+    links: tuple[LinkFault, ...] = ()
+    """The lasting faults of all links that have an end which this node hears."""
     resources: Mapping[ResourceId, LocalResourceView] = field(default_factory=dict)
     suspended: Mapping[GroupId, SuspensionView] = field(default_factory=dict)
     witness_problem: str | None = None

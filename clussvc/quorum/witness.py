@@ -153,11 +153,13 @@ class WitnessClient:
         now_ms: int,
         goes_last: bool = False,
         is_writable: bool = True,
+        stranded: frozenset[NodeId] = frozenset(),
     ) -> QueryWitness | None:
         """Return the query that is due now, if any.
 
         ``until_ms`` is the expiry of this node's quorum lease. ``leader`` is the Raft leader, which may be this node.
         ``goes_last`` is true if this node could not serve clients at present, and ``is_writable`` is about its disk.
+        ``stranded`` is this node's half if its turn has come in a tie of TCP connections alone.
         """
         self.next_ms = self._tie = None
         if config is None or not config.witness.configured or not config.witness.opened:
@@ -168,6 +170,7 @@ class WitnessClient:
             return None
         holds = until_ms > now_ms
         partition = self._partition(config, table, now_ms) if config.witness_open else config.voters
+        partition = stranded if stranded and config.witness_open else partition
         is_tie = 2 * len(partition) == len(config.voters)
         drop = at_ms = None
         if self._node in config.nodes and is_non_voter(config.nodes[self._node]):
@@ -180,6 +183,8 @@ class WitnessClient:
             self._tie = WitnessTie.WAITING
             if not self._reaches_witness(config, now_ms):
                 at_ms = self._retry_ms if self._has_failed else now_ms
+            elif is_tie and stranded:
+                drop, at_ms = max(config.voters - partition), now_ms
             elif is_tie and self._half_is_connected(config, table, partition):
                 drop = max(config.voters - partition)
                 at_ms = self._after_preferred_site_ms(config, table, partition)

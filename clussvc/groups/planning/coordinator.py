@@ -69,6 +69,7 @@ def coordinate(
     decision: WitnessDecision | None = None,
     fenced: Sequence[Update] = (),
     unfit: Mapping[NodeId, str] | None = None,
+    excluded: Mapping[NodeId, str] | None = None,
     unstarted: Collection[GroupId] = (),
     uptime: UptimeTracker | None = None,
     down_ms: Mapping[NodeId, int] | None = None,
@@ -80,13 +81,16 @@ def coordinate(
     - ``fenced``: the updates that result from fencing.
     - ``reported_version``, ``decision``: this node's announced voters version, and the witness's decision if known.
     - ``unfit``: the unhealthy nodes, each with the reason. They are neither admitted nor given groups.
+    - ``excluded``: the running nodes that cannot be members, each with the reason.
     - ``unstarted``: the groups whose owners have not started anything.
     - ``uptime``, ``down_ms``: how long the nodes have been up or down, for FailbackDelay and FailoverDelay.
     - ``plan_due``: False skips the planner, which is unnecessary while the configuration is unchanged.
     """
-    unfit = unfit or {}
+    unfit, excluded = unfit or {}, excluded or {}
     admitted = regroup.admit(config, table, node=node, own=own_request, now_ms=now_ms, wall_ms=wall_ms)
-    failed = regroup.declare_down(config, table, node=node, failure_quorum=failure_quorum, now_ms=now_ms)
+    failed = regroup.declare_down(
+        config, table, node=node, failure_quorum=failure_quorum, excluded=excluded, now_ms=now_ms
+    )
     members: list[Update] = [
         *fenced,
         *(_with_health_fault(down, table, unfit) for down in failed),

@@ -113,6 +113,10 @@ def choice_of(slots: Slots, me: NodeId, epoch: int) -> NodeId:
     return accepted.choice if accepted is not None and accepted.choice else me
 
 
+DEMANDS_DISK = 0xFFFF
+"""The number of client networks that a node states when it knows that the owner receives nothing. Any owner yields."""
+
+
 def better_connected_node(slots: Slots, before: Slots, me: NodeId) -> NodeId | None:
     """Return the live node with the most client networks that wants the disk. An owner without any yields to it."""
     wanting = [

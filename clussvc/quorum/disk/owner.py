@@ -398,7 +398,8 @@ class DiskOwner:
     def _consider_yielding(self, slots: arbitration.Slots) -> None:
         better = arbitration.better_connected_node(slots, self._slots_before, self._node)
         self._slots_before = slots
-        if self._context.client_networks:
+        demanded = better is not None and slots[better].client_networks == arbitration.DEMANDS_DISK
+        if self._context.client_networks and not demanded:
             better = None
         if better is not None and better != self._yielded_to:
             self._out.put(YieldDisk(to=better))

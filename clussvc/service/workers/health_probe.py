@@ -28,6 +28,8 @@ from clussvc.model.ids import NodeId
 POLL_INTERVAL_S: Final = 0.25
 DOUBT_S: Final = 3.0
 """How long that interval applies after a change. A lost connection counts as a problem only after a second."""
+IDLE_POLL_S: Final = 0.5
+"""The interval at other times. Nothing but a poll notices that a connection has stalled."""
 WRITE_INTERVAL_S: Final = 5.0
 WRITE_RETRY_S: Final = 1.0
 """Delay after a failed write, and while the node is not a member."""
@@ -195,8 +197,7 @@ class HealthProber:
         reported: NodeProbeResult | None = None
         changed_s = time.monotonic()
         while True:
-            # The longer interval still sees a write in progress before it counts as hung.
-            if self._due.wait(POLL_INTERVAL_S if time.monotonic() < changed_s + DOUBT_S else STUCK_S / 2):
+            if self._due.wait(POLL_INTERVAL_S if time.monotonic() < changed_s + DOUBT_S else IDLE_POLL_S):
                 changed_s = time.monotonic()
                 self._due.clear()
             if self._stopping.is_set():

@@ -16,6 +16,7 @@ from clussvc.model.ids import NodeId
 from tests.simulation.components.scheduler import Scheduler
 
 HELD_FRAMES_MAX = 2_000
+LARGE_BYTES = 900
 CONNECTION_TIMEOUT_MS = 3_000
 """The equivalent of TCP_USER_TIMEOUT on real streams."""
 
@@ -27,6 +28,8 @@ class _Stream:
     up: bool = False
     number: int = 0
     """Incremented when the connection breaks. Frames in flight on an earlier connection never arrive."""
+    jammed: set[tuple[NodeId, NodeId]] = field(default_factory=set)
+    """The directions that wait for a large packet which never arrives."""
     free_us: dict[tuple[NodeId, NodeId], int] = field(default_factory=dict)
     held: list[tuple[NodeId, NodeId, bytes]] = field(default_factory=list)
 
@@ -59,6 +62,10 @@ class Network:
         """The directions in which nothing passes on one network. Streams use another network."""
         self.cut_streams: set[tuple[NodeId, NodeId]] = set()
         """The directions in which only datagrams pass, as after a healed cut before TCP has retransmitted."""
+        self.cut_datagrams: set[tuple[NodeId, NodeId]] = set()
+        """The directions in which only streams pass."""
+        self.cut_large: set[tuple[NodeId, NodeId]] = set()
+        """The directions that lose large packets. A stream there works until its first large frame, and reconnects."""
         self.closed: set[tuple[NodeId, NodeId]] = set()
         """The (source, target) pairs whose connections a firewall blocks; see close_ports."""
         self._known_up: set[tuple[NodeId, NodeId]] = set()
@@ -95,7 +102,7 @@ class Network:
         """Return whether the sender has a working stream to the receiver."""
         stream = self._streams.get(frozenset((sender, receiver)))
         up = stream is not None and stream.up and (sender, receiver) not in self.closed
-        return up and self.both_ways(sender, receiver)
+        return up and (sender, receiver) not in stream.jammed and self.both_ways(sender, receiver)
 
     def connected(self, one: NodeId, other: NodeId) -> bool:
         """Return whether streams can be established in both directions."""
@@ -106,6 +113,8 @@ class Network:
     def datagram(self, sender: NodeId, receiver: NodeId, arrive: Callable[[], None], network: int = 0) -> None:
         """Send a datagram on a network. It may be lost, duplicated or delayed."""
         rng = self._rng
+        if self.cut_datagrams and (sender, receiver) in self.cut_datagrams:
+            return
         if not (
             self.cut or self.cut_on or self.loss or self.duplication or self.late or self.slow_ms or self.distance_ms
         ):
@@ -129,11 +138,27 @@ class Network:
         stream = self._streams.get(frozenset((sender, receiver)))
         if stream is None or not stream.up or (sender, receiver) in self.closed:
             return
+        if self.cut_large and self._jams(stream, sender, receiver, frame):
+            return
         if not self.flows(sender, receiver):
             if len(stream.held) < HELD_FRAMES_MAX:
                 stream.held.append((sender, receiver, frame))
             return
         self._transmit(stream, sender, receiver, frame)
+
+    def _jams(self, stream: _Stream, sender: NodeId, receiver: NodeId, frame: bytes) -> bool:
+        """Return whether the frame is too large, or is queued behind one that is."""
+        way = sender, receiver
+
+        def reconnect() -> None:
+            stream.jammed.discard(way)
+            self._notify(*way, up=False)
+            self._dial_soon(*way)
+
+        if way in self.cut_large and len(frame) > LARGE_BYTES and way not in stream.jammed:
+            stream.jammed.add(way)
+            self._scheduler.later(CONNECTION_TIMEOUT_MS, reconnect)
+        return way in stream.jammed
 
     def _transmit(self, stream: _Stream, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
         low, high = self.delay_ms

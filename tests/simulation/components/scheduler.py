@@ -67,6 +67,11 @@ class MachineClock:
         self._asked_us = -1
         self.rate_ppm = rate_ppm
 
+    def lose(self, stopped_us: int) -> None:
+        """Take back the time for which the clock was stopped. Nothing on the machine has read it meanwhile."""
+        self._shown_us, self._since_us = self.now_us - stopped_us, self._scheduler.now_us
+        self._asked_us = -1
+
     @property
     def world_us(self) -> int:
         """The true time."""

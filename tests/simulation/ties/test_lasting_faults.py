@@ -52,9 +52,7 @@ def test_a_one_way_cut_goes_to_the_half_that_hears_the_witness(
                 world.cut_one_way(*((winner, loser.name) if direction == "to the loser" else (loser.name, winner)))
         await_winner(world, side)
 
-        # A loser that is still heard is not declared down by silence.
-        served = groups[:1] if direction == "to the loser" else groups
-        world.run_until(lambda: all(world.online_on(group) in side for group in served), limit_ms=5_000)
+        world.run_until(lambda: all(world.online_on(group) in side for group in groups), limit_ms=5_000)
 
 
 def test_a_deaf_preferred_site_is_not_waited_for() -> None:

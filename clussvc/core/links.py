@@ -1,0 +1,237 @@
+"""Links in the core: their state, the coordinator's handover and exclusions, and the notes in heartbeats.
+
+The rules are in :mod:`clussvc.membership.links.working_set`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Set
+
+from clussvc.core.actions import ResignLeadership
+from clussvc.core.context import NodeContext
+from clussvc.core.quorum import QuorumState
+from clussvc.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
+from clussvc.membership.links.description import describe_faults
+from clussvc.membership.links.matrix import LinkMatrix, lost_after_ms, observe_links
+from clussvc.membership.links.working_set import CutOffNodes, Durations, FailingConnections, Probation, find_handover
+from clussvc.membership.node_health import withdraw_after_ms
+from clussvc.model.config import Config, Node
+from clussvc.model.ids import NodeId
+from clussvc.model.states import NodePhase
+from clussvc.model.view import Channel, LinkFault
+from clussvc.quorum.majority import is_majority
+from clussvc.quorum.ranking import wins_tie
+
+OLD_REPORTS_MAX = 64
+"""Releases before functional level 2 drop a heartbeat that has more reports and notes."""
+
+
+class LinkSupervisor:
+    """This node's view of the links between all nodes, and what it does about those that fail."""
+
+    def __init__(self, context: NodeContext, quorum: QuorumState) -> None:
+        self._context, self._quorum = context, quorum
+        self.matrix = LinkMatrix()
+        self.notes: tuple[PeerNote, ...] = ()
+        """The notes for this node's heartbeats."""
+        self.unfit: Mapping[NodeId, str] = {}
+        """The nodes that this node, as the coordinator, neither admits nor gives groups, each with the reason."""
+        self.excluded: Mapping[NodeId, str] = {}
+        """The members that this coordinator wants to declare down, each with the reason."""
+        self._denied: Set[NodeId] = frozenset()
+        """Those of them that are to lose their leases."""
+        self.stranded: frozenset[NodeId] = frozenset()
+        """This node's half of the voters, once it may ask the witness because connections to the other half fail."""
+        self._ended: tuple[int, NodeId] | None = None
+        """An incarnation of this node that has ended, and the peer that said so."""
+        self._unconnected: Mapping[NodeId, str] = {}
+        self._connections = FailingConnections()
+        self._probation = Probation()
+        self._observed_ms = self._decided_ms = context.now_ms
+        self._resigned_ms: int | None = None
+        self._restart_timers()
+
+    def _restart_timers(self) -> None:
+        self.cut_off = CutOffNodes(self._context.node)
+        self._faults: Durations[tuple[Channel, NodeId, NodeId]] = Durations()
+        self._halves: Durations[frozenset[NodeId]] = Durations()
+        self.step_down()
+
+    # --- every node -------------------------------------------------------------------------------------------------
+
+    def observe(self, unconnected: Mapping[NodeId, str]) -> None:
+        """Update the matrix and the notes, at most twice per heartbeat interval."""
+        context, config, now_ms = self._context, self._context.config, self._context.now_ms
+        passed_ms = now_ms - self._observed_ms
+        if config is None or 2 * passed_ms < context.timing.heartbeat_interval_ms:
+            return
+        if passed_ms > lost_after_ms(context.timing):
+            self._restart_timers()  # This node was stalled, so it does not know whether the faults have lasted.
+        if unconnected or self._unconnected:
+            unconnected = self._connections.update(unconnected, self.matrix.exchanging(context.node), now_ms)
+        self._observed_ms, self._unconnected = now_ms, unconnected
+        links = self.matrix = observe_links(context.node, context.table, unconnected, context.timing, now_ms)
+        if not links.intact or self._faults.since_ms or self.unfit or self.stranded:
+            faults = [(Channel.HEARTBEATS, *direction) for direction in sorted(links.no_heartbeats)]
+            faults += [(Channel.CONNECTION, *direction) for direction in sorted(links.no_connection)]
+            self._faults.update(faults, now_ms)
+            self.cut_off.observe(links, self._is_quorum, now_ms)
+            self.unfit = self._find_unfit(config)
+            self.stranded = self._find_stranded(config)
+        self.notes = self._write_notes(config)
+
+    def _is_quorum(self, nodes: Set[NodeId]) -> bool:
+        if self._quorum.disk is not None:
+            return self._context.coordinator in nodes
+        return any(is_majority(nodes, voters) for voters in self._quorum.voter_sets)
+
+    def _find_unfit(self, config: Config) -> dict[NodeId, str]:
+        context = self._context
+        cut_off = self.cut_off.current(context.timing, context.now_ms)
+        waiting = self._probation.waiting(cut_off, context.now_ms) & config.nodes.keys()
+        unfit = {node: "its links have only just recovered" for node in waiting if not config.nodes[node].up}
+        return unfit | {node: self._describe(config, node) for node in cut_off}
+
+    def _find_stranded(self, config: Config) -> frozenset[NodeId]:
+        context, links = self._context, self.matrix
+        half = links.linked(context.node) & config.voters
+        tied = (
+            config.witness_open
+            and 2 * len(half) == len(config.voters)
+            and half != links.exchanging(context.node) & config.voters
+        )
+        tied = tied and not any(self._is_quorum(links.linked(peer)) for peer in links.heard)
+        self._halves.update([half] if tied else [], context.now_ms)
+        turn = 1 if tied and wins_tie(config, half, None) else 2
+        return half if self._halves.lasting(turn * withdraw_after_ms(context.timing), context.now_ms) else frozenset()
+
+    def _describe(self, config: Config, node: NodeId) -> str:
+        return describe_faults(config, self.faults(0, of=node))
+
+    def faults(self, least_ms: int, *, of: NodeId | None = None) -> tuple[LinkFault, ...]:
+        """Return the faults that have lasted this long, on all links or on those of one node."""
+        own = Channel.CONNECTION, self._context.node
+        return tuple(
+            LinkFault(
+                sender=sender,
+                receiver=receiver,
+                channel=channel,
+                duration_ms=self._observed_ms - since_ms,
+                detail=self._unconnected.get(receiver, "") if (channel, sender) == own else "",
+            )
+            for (channel, sender, receiver), since_ms in self._faults.since_ms.items()
+            if self._observed_ms - since_ms >= least_ms and of in (None, sender, receiver)
+        )
+
+    # --- notes ------------------------------------------------------------------------------------------------------
+
+    def _write_notes(self, config: Config) -> tuple[PeerNote, ...]:
+        context, links, denied = self._context, self.matrix, self._denied_by_coordinator(config)
+        notes, intact = [], links.intact
+        for member in config.nodes.values():
+            if member.id == context.node or (member.up and intact and not denied):
+                continue
+            flags = 0 if intact else links.flags(context.node, member.id)
+            if member.up and member.id in denied:
+                flags |= NoteFlag.WITHHELD | NoteFlag.EXCLUDED * context.leader.here
+                self._probation.excluded(member.id, member.incarnation, context.now_ms)
+            elif not member.up and self._may_still_act(member):
+                flags |= NoteFlag.ENDED
+            # The ordinary report already says that a peer is not heard.
+            if flags not in (0, NoteFlag.HEARTBEATS_IN):
+                notes.append(PeerNote(member.id, int(flags), member.incarnation))
+        notes.sort(key=lambda note: (not note.flags & NoteFlag.WITHHELD, note.node not in links.alive))
+        room = NOTES_MAX if config.level >= 2 else min(NOTES_MAX, max(0, OLD_REPORTS_MAX - len(config.nodes)))
+        return tuple(notes[:room])
+
+    def _denied_by_coordinator(self, config: Config) -> Set[NodeId]:
+        leader = self._context.leader
+        if leader.here:
+            return self._denied
+        heartbeat = self.matrix.heard.get(leader.node) if leader.node is not None else None
+        return {
+            note.node
+            for note in (heartbeat.notes if heartbeat is not None else ())
+            if note.flags & NoteFlag.EXCLUDED
+            if note.node in config.nodes and config.nodes[note.node].incarnation == note.incarnation
+        }
+
+    def _may_still_act(self, member: Node) -> bool:
+        """Return whether a node that is down may not know it, like a paused virtual machine whose clock has stopped."""
+        heartbeat = self._context.table.last(member.id)
+        if member.stopped or not member.incarnation:
+            return False
+        return heartbeat is None or heartbeat.phase is NodePhase.MEMBER
+
+    def read_notes(self, heartbeat: Heartbeat) -> None:
+        """Record whether a peer's heartbeat says that an incarnation of this node has ended."""
+        context = self._context
+        for note in heartbeat.notes:
+            if note.flags & NoteFlag.ENDED and (note.node, note.incarnation) == (
+                context.node,
+                context.admission.incarnation,
+            ):
+                self._ended = note.incarnation, heartbeat.sender
+
+    def membership_end_reason(self, config: Config) -> str:
+        """Return why this member must release its resources without waiting for the log, or an empty string."""
+        context = self._context
+        if self._ended is None or (context.phase, context.admission.incarnation) != (NodePhase.MEMBER, self._ended[0]):
+            return ""
+        return f"the other nodes declared this node down, as {config.node_name(self._ended[1])} reports"
+
+    # --- the coordinator --------------------------------------------------------------------------------------------
+
+    def step_down(self) -> None:
+        """Discard the coordinator's decisions and timers."""
+        self.excluded, self._denied = {}, frozenset()
+        self._handover_from_ms: int | None = None
+        self._idle: Durations[NodeId] = Durations()
+
+    def coordinate(self, config: Config, *, healthy: bool, spared: Set[NodeId]) -> None:
+        """As the leader of the log, resign or choose the members to exclude. The ``spared`` get more time."""
+        context, links = self._context, self.matrix
+        if self._decided_ms == self._observed_ms:
+            return
+        self._decided_ms, self.excluded, self._denied = self._observed_ms, {}, frozenset()
+        has_quorum = self._quorum.until_ms() > context.now_ms
+        if self._quorum.disk is not None or (links.intact and has_quorum):
+            self._handover_from_ms = None
+        elif self._hand_over(config, has_quorum):
+            return
+        waiting = (node for node, each in links.heard.items() if each.phase is NodePhase.ASKING and not each.attempt)
+        self._idle.update(waiting if has_quorum else (), context.now_ms)
+        if not has_quorum or (links.intact and not self._idle.since_ms):
+            return
+        members = {member.id for member in config.nodes.values() if member.up} - set(spared)
+        cut_off = self.cut_off.overdue(context.timing, context.now_ms) & members
+        patience_ms = max(withdraw_after_ms(context.timing), context.timing.down_after_ms())
+        idle = self._idle.lasting(patience_ms, context.now_ms) & members
+        self.excluded = dict.fromkeys(idle, "it cannot rejoin") | {
+            node: self._describe(config, node) for node in cut_off
+        }
+        able = {node for node in links.linked(context.node) if node in links.heard and links.heard[node].healthy}
+        if healthy and self._is_quorum(able | {context.node}):
+            # Otherwise nobody could take over, and what still runs there must keep running.
+            self._denied = cut_off
+        self.notes = self._write_notes(config)
+
+    def _hand_over(self, config: Config, has_quorum: bool) -> bool:
+        """Resign if that is due. Return whether exclusions must wait for a handover."""
+        context, now_ms = self._context, self._context.now_ms
+        handover = find_handover(config, self.matrix, context.node, self._is_quorum)
+        if handover is None or (handover.successor is None and has_quorum):
+            self._handover_from_ms = None
+            return False
+        if self._handover_from_ms is None:
+            self._handover_from_ms = now_ms
+        waited_ms = now_ms - self._handover_from_ms
+        rested = self._resigned_ms is None or now_ms - self._resigned_ms >= handover.pause_ms
+        if waited_ms >= handover.wait_ms and rested:
+            self._resigned_ms, self._handover_from_ms = now_ms, None
+            context.actions.append(ResignLeadership(successor=handover.successor))
+            successor = config.node_name(handover.successor) if handover.successor is not None else "another node"
+            because = self._describe(config, context.node) or "it receives too few heartbeats"
+            context.log("coordinator.resigned", f"{context.name} lets {successor} coordinate: {because}.", 0)
+            return True
+        return handover.urgent and waited_ms < withdraw_after_ms(context.timing)

@@ -1,0 +1,1 @@
+"""Partial network faults: which links between nodes work, and which nodes continue."""
