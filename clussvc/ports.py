@@ -38,7 +38,7 @@ class Clock(Protocol):
     """Time source. The service reads it and passes the values to the core as arguments."""
 
     def now_ms(self) -> int:
-        """Return milliseconds since boot (CLOCK_BOOTTIME), comparable only on the same machine and boot."""
+        """Return milliseconds since boot (the steady clock), comparable only on the same machine and boot."""
 
     def wall_ms(self) -> int:
         """Return milliseconds since 1970, for display and failure histories. Safety never depends on it."""

@@ -151,6 +151,8 @@ class LocalResources:
         context, groups = self._context, self.groups
         lease_ended_ms = context.now_ms if self._lease_until_ms is None else self._lease_until_ms
         self._expect_release(lease_ended_ms + context.timing.release_budget_ms, LATE)
+        for name in self.monitors.harmless:
+            self._releases.released(name, min(lease_ended_ms, context.now_ms))
         self.monitors.end_restart_pauses(context.now_ms)
         self.groups = self._no_groups()
         if suspend:

@@ -176,7 +176,7 @@ class WatchdogFeeder:
         self._thread.start()
 
     def feed_until(self, until_ms: int) -> None:
-        """Treat the core as alive until ``until_ms`` (CLOCK_BOOTTIME)."""
+        """Treat the core as alive until ``until_ms`` (on the core's clock)."""
         self._until_ms = until_ms
 
     def expire(self) -> None:

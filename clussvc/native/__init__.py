@@ -26,6 +26,7 @@ try:
         crc32c_by_tables,
         lock_memory,
         siphash128,
+        steady_ns,
     )
 except ImportError as error:
     raise ImportError(
@@ -49,4 +50,5 @@ __all__ = [
     "crc32c_by_tables",
     "lock_memory",
     "siphash128",
+    "steady_ns",
 ]

@@ -14,12 +14,14 @@
 
 #define _GNU_SOURCE
 #include <Python.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <time.h>
 
 #include "filter.h"
 #include "native.h"
@@ -164,6 +166,40 @@ py_lock_memory(PyObject *module, PyObject *unused)
     return PyUnicode_FromString(error ? strerror(error) : "");
 }
 
+/* --- the steady clock --------------------------------------------------------------------------------------------- */
+
+static int64_t
+clock_ns(clockid_t clock)
+{
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+/*
+ * CLOCK_MONOTONIC_RAW is never slewed, but stops during suspend. The time in suspend is the lead of CLOCK_BOOTTIME over
+ * CLOCK_MONOTONIC, which are slewed alike. Reading them in this order can only underestimate it, so the largest value
+ * seen is the best one, and the sum never decreases.
+ */
+int64_t
+native_steady_ns(void)
+{
+    static _Atomic int64_t suspended_ns = INT64_MIN;
+    for (;;) {
+        int64_t known_ns = atomic_load(&suspended_ns), seen_ns = clock_ns(CLOCK_BOOTTIME);
+        seen_ns -= clock_ns(CLOCK_MONOTONIC);
+        if (seen_ns <= known_ns)
+            return clock_ns(CLOCK_MONOTONIC_RAW) + known_ns;
+        atomic_compare_exchange_strong(&suspended_ns, &known_ns, seen_ns);
+    }
+}
+
+static PyObject *
+py_steady_ns(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+    return PyLong_FromLongLong(native_steady_ns());
+}
+
 /* --- the module --------------------------------------------------------------------------------------------------- */
 
 /* Increment whenever the Python-facing interface changes. clussvc/native/__init__.py has the same number. */
@@ -174,6 +210,7 @@ static PyMethodDef methods[] = {
     {"crc32c_by_tables", py_crc32c_by_tables, METH_VARARGS, "The same without the processor's instruction."},
     {"siphash128", py_siphash128, METH_VARARGS, "siphash128(key, data) -> bytes"},
     {"lock_memory", py_lock_memory, METH_NOARGS, "lock_memory() -> why memory could not be locked, or ''."},
+    {"steady_ns", py_steady_ns, METH_NOARGS, "steady_ns() -> the unslewed time since boot."},
     {NULL, NULL, 0, NULL},
 };
 

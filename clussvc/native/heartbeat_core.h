@@ -2,7 +2,7 @@
  * Heartbeat protocol without clock, thread or socket: composes heartbeats, validates datagrams and tracks peers.
  *
  * The thread around it (heartbeat_thread.c) only adds time and the network. The simulator and the fuzzer use this core
- * unchanged. All times are milliseconds of CLOCK_BOOTTIME on this machine.
+ * unchanged. All times are milliseconds of the steady clock on this machine.
  *
  * A heartbeat is one datagram, little-endian:
  *

@@ -78,11 +78,9 @@ typedef struct {
 } Heartbeats;
 
 static int64_t
-boottime_ms(void)
+steady_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return native_steady_ns() / 1000000;
 }
 
 /* --- the thread --------------------------------------------------------------------------------------------------- */
@@ -129,7 +127,7 @@ receive_all(Heartbeats *self, const struct listener *listener)
             break;
         }
         struct hb_heard heard;
-        int64_t now_ms = boottime_ms();
+        int64_t now_ms = steady_ms();
         hb_receive(self->core, data, (size_t)length, now_ms, listener->network, listener->multicast, &heard);
         news = news || heard.news;
         if (heard.answer && now_ms - self->last_answer_ms >= ANSWER_PAUSE_MS) {
@@ -143,12 +141,11 @@ receive_all(Heartbeats *self, const struct listener *listener)
 static void
 arm_timer(Heartbeats *self)
 {
-    struct itimerspec at = {
-        .it_value = {.tv_sec = self->next_send_ms / 1000, .tv_nsec = (self->next_send_ms % 1000) * 1000000},
-    };
-    if (!at.it_value.tv_sec && !at.it_value.tv_nsec)
-        at.it_value.tv_nsec = 1; /* Zero would disarm the timer. */
-    timerfd_settime(self->timer, TFD_TIMER_ABSTIME, &at, NULL);
+    int64_t left_ns = self->next_send_ms * 1000000 - native_steady_ns();
+    if (left_ns < 1)
+        left_ns = 1; /* Zero would disarm the timer. */
+    struct itimerspec after = {.it_value = {.tv_sec = left_ns / 1000000000, .tv_nsec = left_ns % 1000000000}};
+    timerfd_settime(self->timer, 0, &after, NULL);
 }
 
 static void
@@ -185,8 +182,10 @@ run(void *argument)
                 news |= receive_all(self, &self->listeners[which]);
             else
                 drain(which == SOCKETS_MAX ? self->timer : self->wake);
+            if (which == SOCKETS_MAX)
+                armed_ms = -1; /* A slewed timer may expire before the heartbeat is due. */
         }
-        int64_t now_ms = boottime_ms();
+        int64_t now_ms = steady_ms();
         if (now_ms >= self->next_send_ms) {
             if (self->last_sent_ms && (uint64_t)(now_ms - self->next_send_ms) > self->late_max_ms)
                 self->late_max_ms = (uint64_t)(now_ms - self->next_send_ms);
@@ -453,7 +452,7 @@ heartbeats_vouch(PyObject *object, PyObject *args, PyObject *kwargs)
     hb_vouch(self->core, &content, until_ms, grants_until_ms, probe);
     self->interval_ms = interval_ms;
     self->core->short_silence_ms = (uint32_t)(interval_ms + interval_ms / 2);
-    int64_t now_ms = boottime_ms();
+    int64_t now_ms = steady_ms();
     bool wake = self->running && (at_once || self->next_send_ms > now_ms + interval_ms);
     /* Make it due now, since the delay is measured from the due time. An overdue send stays overdue. */
     if (wake && self->next_send_ms > now_ms)

@@ -8,4 +8,7 @@
 /* Returns a new reference to the type Heartbeats, or NULL with an exception set. */
 PyObject *native_heartbeats_type(void);
 
+/* Returns the steady clock (clussvc/linux/clock.py). It needs no GIL. */
+int64_t native_steady_ns(void);
+
 #endif

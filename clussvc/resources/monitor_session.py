@@ -121,7 +121,7 @@ class MonitorSession:
         self._wants_separate: set[ResourceId] = set()
         """The resources of the most recent configuration."""
         self._separate: frozenset[str] = frozenset()
-        self._harmless: set[str] = set()
+        self.harmless: set[str] = set()
         """Monitors that died, whose resources the service has released, and whose successors have yet to reply."""
         self.start_needed = False
         """A resource waits for a monitor that may have to be started."""
@@ -141,7 +141,7 @@ class MonitorSession:
     @property
     def may_act(self) -> bool:
         """Like ``may_run``, without the leftovers that the service has made harmless. They need no self-fencing."""
-        return any((each.may_run or each.undoing) and each.name not in self._harmless for each in self._pool)
+        return any((each.may_run or each.undoing) and each.name not in self.harmless for each in self._pool)
 
     @property
     def isolated(self) -> Collection[ResourceId]:
@@ -220,19 +220,19 @@ class MonitorSession:
         """Handle the reply to TerminateEverything. Returns False if the reply is stale."""
         current = self._pool.handle_terminated(name, report, now_ms)
         if current:
-            self._harmless.discard(name)
+            self.harmless.discard(name)
         return current
 
     def handle_released(self, name: str) -> None:
         """Handle ResourcesReleased. A monitor that is alive must still answer by itself."""
         monitor = self._pool.get(name)
         if monitor is not None and not monitor.started:
-            self._harmless.add(name)
+            self.harmless.add(name)
 
     def end_restart_pauses(self, now_ms: int) -> None:
         """Start at once the successors on which a release depends."""
         for monitor in self._pool:
-            if monitor.start_at_ms is not None and monitor.may_run and monitor.name not in self._harmless:
+            if monitor.start_at_ms is not None and monitor.may_run and monitor.name not in self.harmless:
                 monitor.start_at_ms = now_ms
 
     def take_crash_flag(self, name: str) -> bool:

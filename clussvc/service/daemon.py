@@ -90,7 +90,8 @@ from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.disk.messages import Diverged
 from clussvc.quorum.witness import QueryWitness
 from clussvc.resources.monitor.client.connection import MonitorClient
-from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
+from clussvc.resources.monitor.client.leftovers import running_leftovers
+from clussvc.resources.monitor.client.supervisor import MonitorSupervisor, on_steady_clock
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
 from clussvc.service.admin_backend import AdminBackend, Components
 from clussvc.service.agents.server import AgentServer
@@ -302,6 +303,7 @@ class ClusterService(Runtime):
             quorum=quorum,
             found=(RequestId(file.cluster_id), bootstrap.found) if bootstrap.found else None,
             leftovers=dirty_monitors(file.run),
+            still_running=running_leftovers(file.run),
             probe=self._health_probe.first_check(),
             endpoint=self._endpoint,
             outage=outage,
@@ -788,10 +790,11 @@ class ClusterService(Runtime):
             ),
             monitor_directory(self._node_config.run, name),
             lambda report: self._handle_monitor_report(name, report),
+            on_released=lambda report: self._inbox.put(MonitorReported(monitor=name, report=report)),
         )
 
     def _handle_monitor_report(self, name: str, report: MonitorReport) -> None:
-        self._inbox.put(MonitorReported(monitor=name, report=self.secrets.report(report)))
+        self._inbox.put(MonitorReported(monitor=name, report=self.secrets.report(on_steady_clock(report))))
 
     def _start_monitor(self, action: StartMonitor) -> None:
         try:

@@ -13,13 +13,14 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from clussvc import codec
 from clussvc.fencing.self_fence import parse_methods
-from clussvc.groups.owner.restart_state import RestartState, unsupported_reason
+from clussvc.groups.owner.restart_state import RestartState, on_other_clock, unsupported_reason
+from clussvc.linux.clock import boottime_lead_ms
 from clussvc.linux.syscalls import memfd_create
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
@@ -138,6 +139,7 @@ def hand_over(handover: Handover) -> NoReturn:
     """Replace this process with the installed program. For the replicated log this is the same as a crash. Raises
     OSError or ClusterError.
     """
+    handover = replace(handover, estate=on_other_clock(handover.estate, boottime_lead_ms()))
     memory = memfd_create("clussvc-handover", inheritable=True)
     with open(memory, "wb", closefd=False) as stream:
         stream.write(codec.encode_value(handover, max_bytes=BYTES_MAX))
@@ -165,7 +167,7 @@ def take_over() -> Handover | None:
         children = set(map(int, Path("/proc/thread-self/children").read_text().split()))
         for pid in children - {each.pid for each in handover.ties.values()}:
             threading.Thread(target=os.waitpid, args=(pid, 0), name="reaper", daemon=True).start()
-    return handover
+    return replace(handover, estate=on_other_clock(handover.estate, -boottime_lead_ms()))
 
 
 def _set_inheritable(handover: Handover, *, may: bool) -> None:

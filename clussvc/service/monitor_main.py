@@ -128,7 +128,9 @@ def _make_self_fence(
         )
         sys.stderr.flush()
 
-    return SelfFenceTimer(fence, lambda: (lease.budget_ms if lease is not None else 0) or budget_ms)
+    if lease is None:
+        return SelfFenceTimer(fence, lambda: budget_ms)
+    return SelfFenceTimer(fence, lambda: lease.budget_ms or budget_ms, lease.now_ms)
 
 
 if __name__ == "__main__":

@@ -33,7 +33,7 @@ from clussvc.core.events import (
 )
 from clussvc.core.node import NodeCore
 from clussvc.global_update.updates import Proposal, Update
-from clussvc.linux.syscalls import boottime_ms
+from clussvc.linux.clock import SLOWEST_RATE, steady_ms
 from clussvc.linux.wakeup import Wakeup
 from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model import reports
@@ -135,8 +135,8 @@ class SystemClock:
     """The clocks of the operating system."""
 
     def now_ms(self) -> int:
-        """Return CLOCK_BOOTTIME, which includes suspend and is the same for all processes of this machine."""
-        return boottime_ms()
+        """Return the steady clock, which includes suspend and is never slewed."""
+        return steady_ms()
 
     def wall_ms(self) -> int:
         """Return the milliseconds since 1970."""
@@ -384,7 +384,10 @@ class Runtime:
         if in_burst:
             wake_ms = min(wake_ms, self._burst_until_ms)
         can_wait = self._is_remote_command if in_burst else None
-        events = self._inbox.take(timeout_s=max(0, wake_ms - now_ms) / 1000, can_wait=can_wait) or [Tick()]
+        # The end of the lease and of the release budget must not be missed because a time daemon slows the timer.
+        is_urgent = 0 != self._quorum_until_ms <= wake_ms
+        rate = SLOWEST_RATE if is_urgent and wake_ms - now_ms > 10 else 1
+        events = self._inbox.take(timeout_s=max(0, wake_ms - now_ms) * rate / 1000, can_wait=can_wait) or [Tick()]
         if self._is_remote_command(events[-1]):
             self._burst_until_ms = self._clock.now_ms() + BURST_GAP_MS
         self._late_max_ms = max(self._late_max_ms, self._clock.now_ms() - due_ms)

@@ -21,7 +21,7 @@ import structlog
 
 from clussvc.consensus.disk import wire
 from clussvc.consensus.disk.device_worker import DeviceWorker, superblock_of
-from clussvc.linux.syscalls import boottime_ms
+from clussvc.linux.clock import steady_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
@@ -113,7 +113,7 @@ class DiskLogThread:
             index=index,
             log_bytes_max=quorum.max_log_kb * 1024,
             rng=random.Random(),  # noqa: S311 (pauses between contests, no secret)
-            now_ms=boottime_ms(),
+            now_ms=steady_ms(),
             service_started_ms=service_started_ms,
             reset_log=reset_log,
             standby_reads=standby_reads,
@@ -276,7 +276,7 @@ class DiskLogThread:
         while True:
             with self._wake:
                 if not self._stopping and not self._calls:
-                    self._wake.wait(max(0, self._sleeps_until_ms - boottime_ms()) / 1000)
+                    self._wake.wait(max(0, self._sleeps_until_ms - steady_ms()) / 1000)
             with self._step_lock:
                 with self._wake:
                     if self._stopping:
@@ -287,9 +287,9 @@ class DiskLogThread:
     def _step(self, calls: Iterable[Callable[[int], None]]) -> None:
         """Run one step. The caller must hold the step lock."""
         for call in calls:
-            call(boottime_ms())
+            call(steady_ms())
             self._perform(self._log.take())
-        self._log.tick(now_ms=boottime_ms())
+        self._log.tick(now_ms=steady_ms())
         self._perform(self._log.take())
         if self._log.role is DiskRole.FOLLOWING:
             self._free.set()

@@ -30,7 +30,7 @@ from clussvc.consensus.raft.values import (
     StateMachine,
 )
 from clussvc.consensus.raft.wire import HEARTBEAT_BYTES_MAX, is_reply
-from clussvc.linux.syscalls import boottime_s
+from clussvc.linux.clock import steady_s
 from clussvc.linux.wakeup import Wakeup
 from clussvc.quorum.virtual_voter import WitnessDecision
 
@@ -79,7 +79,7 @@ class RaftThread:
             state_machine=state_machine,
             settings=settings,
             send=send,
-            now_s=boottime_s,
+            now_s=steady_s,
             rng=random.Random(),  # noqa: S311 (election timing and request names, no secret)
             on_fatal=on_fatal,
             joining=joining,
@@ -214,7 +214,7 @@ class RaftThread:
     @property
     def is_leader_with_lease(self) -> bool:
         """Whether this node has the leader lease at this moment."""
-        return boottime_s() < self._view.lease_until_s
+        return steady_s() < self._view.lease_until_s
 
     @property
     def applied_index(self) -> int:
@@ -253,7 +253,7 @@ class RaftThread:
     def _drive(self) -> None:
         wake_s = 0.0
         while True:
-            self._wakeup.wait(wake_s - boottime_s())
+            self._wakeup.wait(wake_s - steady_s())
             with self._stepping:
                 with self._lock:
                     if self._stopping:
@@ -303,7 +303,7 @@ class RaftThread:
 
     def _next_step_s(self) -> float:
         """Return when the next step is due without a wake-up, and decide whether replies wake the thread."""
-        now_s, wake_s, replies_s = boottime_s(), self._node.next_wake_s(), self._node.replies_due_s()
+        now_s, wake_s, replies_s = steady_s(), self._node.next_wake_s(), self._node.replies_due_s()
         with self._lock:
             self._defer_replies = replies_s is not None
             if replies_s is None:

@@ -6,14 +6,14 @@ It holds only what the core already knew. The new process continues as if the ol
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, replace
+from typing import Any, Final, TypeVar
 
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.tags import tagged
-from clussvc.resources.monitor_pool import SavedMonitors
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resources.monitor_pool import MonitorState, SavedMonitors
+from clussvc.resources.state_machine import LocalFailure, LocalResource, RestartBackoff
 
 LEASE_LEFT_MS: Final = 5_300
 """Minimum remaining lease time for starting an in-place restart. It takes a lease of 6 s to have this much."""
@@ -22,7 +22,7 @@ LEASE_LEFT_MS: Final = 5_300
 @tagged("RestartState")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestartState:
-    """The core's state across an in-place restart. Times use the boot-time clock, which keeps running."""
+    """The core's state across an in-place restart. It is handed over with its times on CLOCK_BOOTTIME."""
 
     index: int
     incarnation: int
@@ -31,6 +31,48 @@ class RestartState:
     leases_until_ms: Mapping[NodeId, int]
     monitors: SavedMonitors
     resources: Mapping[GroupId, Mapping[ResourceId, LocalResource]]
+
+
+_T = TypeVar("_T", MonitorState, LocalResource, RestartBackoff, LocalFailure)
+_RESOURCE_TIMES: Final = (
+    "terminate_again_ms",
+    "retry_at_ms",
+    "start_at_ms",
+    "online_since_ms",
+    "changed_running_ms",
+    "escalated_ms",
+)
+
+
+def on_other_clock(state: RestartState, lead_ms: int) -> RestartState:
+    """Return the state with its times on a clock that is ``lead_ms`` ahead."""
+
+    def moved(at_ms: int) -> int:
+        return max(at_ms + lead_ms, 1) if at_ms > 0 else at_ms  # 0 and -1 mean "never".
+
+    def with_moved(value: _T, *names: str) -> _T:
+        times: dict[str, Any] = {name: moved(at_ms) for name in names if (at_ms := getattr(value, name)) is not None}
+        return replace(value, **times)
+
+    def moved_resource(local: LocalResource) -> LocalResource:
+        return replace(
+            with_moved(local, *_RESOURCE_TIMES),
+            streak=with_moved(local.streak, "last_ms"),
+            restarts_ms=[*map(moved, local.restarts_ms)],
+            untold=[with_moved(failure, "at_ms") for failure in local.untold],
+            check_failure=with_moved(local.check_failure, "at_ms") if local.check_failure else None,
+        )
+
+    monitors = tuple(with_moved(monitor, "started_ms", "fed_until_ms") for monitor in state.monitors.states)
+    return replace(
+        state,
+        leases_until_ms={peer: moved(until_ms) for peer, until_ms in state.leases_until_ms.items()},
+        monitors=replace(state.monitors, states=monitors),
+        resources={
+            group: {resource: moved_resource(local) for resource, local in resources.items()}
+            for group, resources in state.resources.items()
+        },
+    )
 
 
 def unsupported_reason(config: Config) -> str:

@@ -18,9 +18,9 @@ from clussvc.nlb.protocol.heartbeat import NO_ADDRESS, MembershipHeartbeat, Team
 from clussvc.nlb.protocol.isolation import LOST_MAX
 from clussvc.nlb.protocol.rule_states import RuleStates
 
-DRIFT_PPM = 1_000
-"""Largest assumed difference in rate between the clocks of two hosts, in parts per million. The rest of the cluster
-assumes the same.
+DRIFT_PPM = 155_000
+"""Largest assumed difference in rate between the clocks of two hosts, in parts per million. The packet filter has only
+the kernel's slewed clock, and chrony may slow one host by a twelfth while it speeds another up by as much.
 """
 
 

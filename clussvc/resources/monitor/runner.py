@@ -42,7 +42,7 @@ from pathlib import Path
 from typing import Final, assert_never
 
 from clussvc.linux.process.tree import children_of_thread
-from clussvc.linux.syscalls import become_subreaper, boottime_ms, monotonic_ms
+from clussvc.linux.syscalls import become_subreaper, monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
@@ -188,6 +188,7 @@ class ResourceMonitor(HandleSink):
             report=self._link.report,
             budget_ms=self.release_budget_ms,
             on_suspended=self._on_suspended,
+            lease=shared_lease,
         )
         self._deadman = Deadman(self._terminate_requests.handle_lease_expired, shared_lease)
         self._commands = CommandHandler(
@@ -292,7 +293,7 @@ class ResourceMonitor(HandleSink):
             # If something is left, stay alive for self-fencing.
             self._done = not left or self._self_fence is None
 
-        ends_ms = self._deadman.lease_until_ms() or boottime_ms()
+        ends_ms = self._deadman.lease_until_ms() or self._deadman.now_ms()
         threading.Thread(
             target=self._terminate_requests.terminate_or_fence,
             args=(ends_ms, f"the service is gone ({reason})", leave),

@@ -634,6 +634,14 @@ class ResourceType(ABC):
         """Return a short text that must be equal on all possible owners, such as the checksum of a script."""
         return ""
 
+    @classmethod
+    def cgroups_to_kill(cls, record: Mapping[str, Any]) -> Sequence[str] | None:
+        """Return the cgroups to kill, besides the resource's processes, to make an undo record's changes harmless.
+
+        None means that only ``clean`` does that. The service calls this for built-in types when a monitor has failed.
+        """
+        return None
+
     @classmethod  # noqa: B027 -- optional
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Undo the changes in an undo record that a dead monitor left. Must tolerate changes that were never made.

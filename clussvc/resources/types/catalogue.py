@@ -68,13 +68,13 @@ class TypeCatalogue:
     def find(self, name: str) -> type[ResourceType]:
         """Return the class of a type by name or alias. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
         try:
-            found = _built_in(name)
+            found = built_in_type(name)
             if found is not None:
                 return found
             for point in _points():
                 if point.name.casefold() == name.casefold():
                     return _checked(name, point.load())
-            if (found := _built_in(resolve_alias(name))) is not None:
+            if (found := built_in_type(resolve_alias(name))) is not None:
                 return found
         except ClusterError:
             raise
@@ -89,7 +89,7 @@ class TypeCatalogue:
         """Import the built-in types among ``names`` in advance. Errors are reported later, by ``find``."""
         for name in names:
             with contextlib.suppress(Exception):
-                _built_in(name)
+                built_in_type(name)
 
     def create(self, name: str, resource: Resource) -> ResourceType:
         """Create an instance for ``resource``. Raises the errors of ``find`` and of the constructor."""
@@ -126,7 +126,8 @@ def package_declarations() -> tuple[tuple[TypeDeclaration, ...], Mapping[str, st
     return tuple(declared), errors
 
 
-def _built_in(name: str) -> type[ResourceType] | None:
+def built_in_type(name: str) -> type[ResourceType] | None:
+    """Return the class of a built-in type by its stored name, or None."""
     target = _BY_FOLDED_NAME.get(name.casefold())
     return _load(target) if target else None
 

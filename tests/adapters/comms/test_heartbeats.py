@@ -8,13 +8,13 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from typing import cast
 
 import pytest
 
 from clussvc.comms.heartbeats import HeartbeatNetwork, multicast_group
+from clussvc.linux.clock import steady_ms
 from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -30,9 +30,10 @@ CHILD = """
 import sys, time
 from clussvc.comms.heartbeats import HeartbeatNetwork
 from clussvc.native import Heartbeats
+from clussvc.linux.clock import steady_ms
 
 def now_ms():
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
+    return steady_ms()
 
 port, peer_port, vouched_ms = map(int, sys.argv[1:])
 native = Heartbeats(1, 1, b"k" * 16)
@@ -58,7 +59,7 @@ network.stop()
 
 
 def now_ms() -> int:
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
+    return steady_ms()
 
 
 class HeartbeatNode:

@@ -28,13 +28,25 @@ from typing import Final
 
 import structlog
 
-from clussvc.linux.syscalls import boottime_ms, monotonic_ms, pidfd_open, pidfd_send_signal
+from clussvc.linux.clock import steady_ms
+from clussvc.linux.syscalls import monotonic_ms, pidfd_open, pidfd_send_signal
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import LeaseExtended, MonitorCommand, MonitorDied, MonitorReport
+from clussvc.model.monitor_messages import (
+    DeadmanFired,
+    EverythingTerminated,
+    LeaseExtended,
+    MonitorCommand,
+    MonitorDied,
+    MonitorReport,
+    TerminateEverything,
+)
 from clussvc.resources.monitor.calls.active_calls import cpu_times, gil_holder, is_busy, read_active_calls
+from clussvc.resources.monitor.client.leftovers import release_leftovers
+from clussvc.resources.monitor.client.release_watch import ReleaseWatch
 from clussvc.resources.monitor.failsafe.lease_shm import SharedLease, make_lease_memory
 from clussvc.resources.monitor.protocol import HUNG_STATUS, FrameReader, Ping, Pong, command_codec, report_codec
+from clussvc.resources.monitor_session import ResourcesReleased
 
 COMMANDS_MAX: Final = 20_000
 """Maximum number of unread commands; beyond it the monitor counts as hung."""
@@ -79,6 +91,9 @@ class MonitorClient:
 
     ``command`` is the program and its first arguments; ``--fd N --lease-fd M --run-folder P`` is appended.
     ``on_report`` is called in the client's own thread, one report at a time, and should return quickly.
+
+    With ``on_released``, a release does not depend on the monitor: one that is stuck meanwhile is killed early
+    (:mod:`.release_watch`), and what a dead one has left is made harmless at once (:mod:`.leftovers`).
     """
 
     def __init__(
@@ -88,7 +103,9 @@ class MonitorClient:
         on_report: Callable[[MonitorReport], None],
         *,
         hang_ms: int = 2_000,
+        on_released: Callable[[ResourcesReleased], None] | None = None,
     ) -> None:
+        self._on_released = on_released
         self._command = tuple(command)
         self._run_dir = run_dir.resolve()
         self._on_report = on_report
@@ -111,7 +128,13 @@ class MonitorClient:
             if self._current is not None:
                 raise ClusterError("monitor-runs", f"the resource monitor of {self._run_dir} is already running")
             self._current = _MonitorProcess(
-                self._command, self._run_dir, self._hang_ms, self._on_report, self._handle_exit, descriptors
+                self._command,
+                self._run_dir,
+                self._hang_ms,
+                self._on_report,
+                self._handle_exit,
+                descriptors,
+                self._on_released,
             )
         self._current.thread.start()
 
@@ -164,8 +187,13 @@ class _MonitorProcess:
         on_report: Callable[[MonitorReport], None],
         on_exit: Callable[[_MonitorProcess], None],
         descriptors: MonitorDescriptors | None,
+        on_released: Callable[[ResourcesReleased], None] | None,
     ) -> None:
         self.io_lock = threading.Lock()
+        self._on_released = on_released
+        self._watch: ReleaseWatch | None = None
+        self._check_ms = 0
+        """When the watch is due."""
         self._run_dir = run_dir
         self._active_calls_file = run_dir / "calls"
         self._hang_ms = hang_ms
@@ -239,6 +267,8 @@ class _MonitorProcess:
             full, first = len(self._outbox) >= COMMANDS_MAX, not self._outbox
             if not full:
                 self._outbox.append(frame)
+            if isinstance(message, TerminateEverything) and self._begin_watch(message):
+                first = True
         if full:
             self._kill(f"it has left {COMMANDS_MAX} commands unread")
         if first and not isinstance(message, Ping):
@@ -246,10 +276,18 @@ class _MonitorProcess:
             # comes from the I/O thread itself.
             self._wake_thread()
 
+    def _begin_watch(self, command: TerminateEverything) -> bool:
+        """Watch the release if this monitor has had a lease, and return whether it has. The caller holds the lock."""
+        budget_ms = self._shared_lease.budget_ms
+        if self._on_released is None or command.piecemeal or not budget_ms:
+            return False
+        self._watch = ReleaseWatch(self.process.pid, command.ticket, budget_ms)
+        return True
+
     def _write_lease(self, until_ms: int, budget_ms: int) -> bool:
         """Write the lease to shared memory. Returns False if the monitor also needs a command to set its timer."""
         with self._lock:
-            gap = boottime_ms() >= self._lease_until_ms
+            gap = self._shared_lease.now_ms() >= self._lease_until_ms
             shorter = until_ms < self._lease_until_ms
             self._gaps += gap
             self._lease_until_ms = until_ms
@@ -287,7 +325,8 @@ class _MonitorProcess:
         period_ms = max(self._hang_ms // PINGS_PER_HANG, 1)
         ping_ms = monotonic_ms() + period_ms
         while not self._exited:
-            ready = self._selector.select(max(ping_ms - monotonic_ms(), 0) / 1000)
+            due_ms = ping_ms if self._watch is None else min(ping_ms, self._check_ms)
+            ready = self._selector.select(max(due_ms - monotonic_ms(), 0) / 1000)
             with self.io_lock:
                 for key, events in ready:
                     if key.fileobj is self._connection:
@@ -300,8 +339,33 @@ class _MonitorProcess:
                 if monotonic_ms() >= ping_ms:
                     ping_ms = monotonic_ms() + period_ms
                     self._ping()
+                if (watch := self._watch) is not None and monotonic_ms() >= self._check_ms:
+                    self._check_release(watch)
                 self._write()
         self._reap()
+
+    def _check_release(self, watch: ReleaseWatch) -> None:
+        self._check_ms = monotonic_ms() + watch.interval_ms
+        if self._stopping or self._exited:
+            return
+        if not watch.silent_checks:
+            self.send(Ping(number=self._pings))
+        # If this thread was delayed, the monitor may be idle because it has answered meanwhile.
+        if (stuck := watch.check()) and not self._selector.select(0):
+            self._watch = None
+            # The monitor's death would close the sockets of its children, and it may be unable to exit.
+            release_leftovers(self._run_dir)
+            self._kill(f"it was {stuck} while its resources had to be released")
+
+    def _follow_release(self, message: MonitorReport | Pong) -> None:
+        with self._lock:
+            if (watch := self._watch) is not None:
+                watch.heard()
+                if isinstance(message, EverythingTerminated) and message.ticket == watch.ticket:
+                    self._watch = None
+        released_ms = self._shared_lease.released_ms if isinstance(message, DeadmanFired) and not message.left else 0
+        if released_ms and self._on_released is not None:
+            self._on_released(ResourcesReleased(at_ms=released_ms))
 
     def _transfer(self, events: int) -> None:
         if not events & selectors.EVENT_READ:
@@ -334,6 +398,7 @@ class _MonitorProcess:
                 self._answered, self._unanswered = True, 0
                 if not isinstance(message, Pong):
                     self._on_report(message)
+                self._follow_release(message)
         except ClusterError as error:
             self._kill(error.message)
             self._hang_up()
@@ -403,6 +468,8 @@ class _MonitorProcess:
         with self._lock:
             was_stopped = self._stopping
             self._outbox.clear()
+        # This must end before a successor can start.
+        harmless = self._on_released is not None and not was_stopped and release_leftovers(self._run_dir)
         self._on_exit(self)
         self._gone.set()
         self._selector.close()
@@ -411,6 +478,8 @@ class _MonitorProcess:
         os.close(self._wake)
         if not was_stopped:
             self._on_report(self._death_report(status))
+        if harmless and self._on_released is not None:
+            self._on_released(ResourcesReleased(at_ms=steady_ms()))
 
     def _death_report(self, status: int) -> MonitorDied:
         running = sorted(set(read_active_calls(self._active_calls_file).values()))

@@ -10,15 +10,24 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from dataclasses import replace
 from typing import Protocol
 
 import structlog
 
+from clussvc.linux.clock import boottime_lead_ms
 from clussvc.linux.process.cgroups import own_group
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import index_of
-from clussvc.model.monitor_messages import LoadTypes, MonitorCommand, MonitorDied
+from clussvc.model.monitor_messages import (
+    EverythingTerminated,
+    LeaseExtended,
+    LoadTypes,
+    MonitorCommand,
+    MonitorDied,
+    MonitorReport,
+)
 from clussvc.resources.monitor.client.connection import MonitorDescriptors
 
 log = structlog.get_logger()
@@ -100,7 +109,9 @@ class MonitorSupervisor:
             self._clients[name].start(descriptors)
 
     def send(self, name: str, command: MonitorCommand) -> None:
-        """Send a command to a monitor, if it exists."""
+        """Send a command to a monitor, if it exists. Monitors get their times on CLOCK_BOOTTIME."""
+        if isinstance(command, LeaseExtended):
+            command = LeaseExtended(until_ms=command.until_ms + boottime_lead_ms(), budget_ms=command.budget_ms)
         client = self._clients.get(name)
         if client is not None:
             client.send(command)
@@ -149,6 +160,13 @@ class MonitorSupervisor:
             self._start_after.discard(name)
             if again:
                 self._start(name)
+
+
+def on_steady_clock(report: MonitorReport) -> MonitorReport:
+    """Return a monitor's report with the time that the core reads from it converted to the core's clock."""
+    if isinstance(report, EverythingTerminated) and report.suspended_at_ms:
+        return replace(report, suspended_at_ms=report.suspended_at_ms - boottime_lead_ms())
+    return report
 
 
 def _warn_if_no_cgroups() -> None:

@@ -15,11 +15,13 @@ may start between the expiry of the lease and the end of the termination.
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import select
 import threading
 from collections.abc import Callable, Iterator
 
+from clussvc.linux.clock import SLOWEST_RATE
 from clussvc.linux.syscalls import arm_boottime_timer, boottime_ms, make_boottime_timer
 from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
 
@@ -61,6 +63,8 @@ class Deadman:
         """The service writes lease extensions to ``shared_lease``. Without it, only ``extend`` extends the lease."""
         self._fire = fire
         self._shared_lease = shared_lease
+        self.now_ms = shared_lease.now_ms if shared_lease is not None else boottime_ms
+        """The clock of the lease."""
         self._gaps = 0
         self._lock = threading.Lock()
         self._until_ms: int | None = None
@@ -80,21 +84,21 @@ class Deadman:
         An expired lease is not revived: the deadman fires first, and the new lease applies afterwards.
         """
         with self._lock:
-            overdue = self._until_ms is not None and boottime_ms() >= self._until_ms and not self._was_extended()
+            overdue = self._until_ms is not None and self.now_ms() >= self._until_ms and not self._was_extended()
             if self._shared_lease is not None:
                 self._gaps, _ = self._shared_lease.read()
             if self._firing or overdue:
                 self._next_ms = until_ms
                 return
             self._until_ms = until_ms
-            arm_boottime_timer(self._timer, until_ms)
+            self._arm(until_ms)
 
     def lease_runs(self) -> bool:
         """Return whether a lease was granted and has not expired."""
         with self._lock:
             if self._firing or self._until_ms is None:
                 return False
-            return boottime_ms() < self._until_ms or self._was_extended()
+            return self.now_ms() < self._until_ms or self._was_extended()
 
     def overdue_ms(self) -> int:
         """Return how long ago the lease expired; 0 while it runs, and before the first one."""
@@ -102,7 +106,7 @@ class Deadman:
             return 0
         with self._lock:
             ended_ms = self._ended_ms if self._until_ms is None else self._until_ms
-        return 0 if ended_ms is None else max(boottime_ms() - ended_ms, 0)
+        return 0 if ended_ms is None else max(self.now_ms() - ended_ms, 0)
 
     def lease_until_ms(self) -> int | None:
         """Return the known expiry of the current lease (CLOCK_BOOTTIME), or None if there is no lease."""
@@ -123,11 +127,15 @@ class Deadman:
         if self._shared_lease is None or self._until_ms is None:
             return False
         gaps, until_ms = self._shared_lease.read()
-        if gaps != self._gaps or until_ms <= boottime_ms():
+        if gaps != self._gaps or until_ms <= self.now_ms():
             return False
         self._until_ms = until_ms
-        arm_boottime_timer(self._timer, until_ms)
+        self._arm(until_ms)
         return True
+
+    def _arm(self, until_ms: int) -> None:
+        """Set the timer so that it is not late even if its clock is slowed."""
+        arm_boottime_timer(self._timer, boottime_ms() + math.ceil((until_ms - self.now_ms()) * SLOWEST_RATE))
 
     def _watch(self) -> None:
         _raise_priority()
@@ -139,8 +147,11 @@ class Deadman:
                 os.read(self._timer, 8)
             with self._lock:
                 ended_ms = self._until_ms
-                if ended_ms is None or boottime_ms() < ended_ms or self._was_extended():
-                    continue  # Extended meanwhile, by a command or in shared memory.
+                if ended_ms is None or self._was_extended():
+                    continue
+                if self.now_ms() < ended_ms:
+                    self._arm(ended_ms)
+                    continue
                 self._firing = True
                 self._until_ms, self._ended_ms = None, ended_ms
             try:
@@ -153,7 +164,7 @@ class Deadman:
             self._firing = False
             self._until_ms, self._next_ms = self._next_ms, None
             if self._until_ms is not None:
-                arm_boottime_timer(self._timer, self._until_ms)
+                self._arm(self._until_ms)
 
 
 def _raise_priority() -> None:

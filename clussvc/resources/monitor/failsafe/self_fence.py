@@ -12,6 +12,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
+from clussvc.linux.clock import SLOWEST_RATE
 from clussvc.linux.syscalls import boottime_ms
 
 POLL_INTERVAL_MS = 50
@@ -21,13 +22,16 @@ POLL_INTERVAL_MS = 50
 class SelfFenceTimer:
     """Fences the machine if a terminate-all misses its deadline. Thread-safe."""
 
-    def __init__(self, fence: Callable[[str], None], budget_ms: Callable[[], int]) -> None:
+    def __init__(
+        self, fence: Callable[[str], None], budget_ms: Callable[[], int], now_ms: Callable[[], int] = boottime_ms
+    ) -> None:
         """``fence(why)`` fences the machine. ``budget_ms`` returns the release budget of the current timing profile."""
         self._fence = fence
+        self._now_ms = now_ms
         self._budget_ms = budget_ms
         self._changed = threading.Condition()
         self._armed: dict[int, tuple[int, str]] = {}
-        """The deadline (CLOCK_BOOTTIME) and the reason of each terminate-all in progress."""
+        """The deadline (on the clock of the lease) and the reason of each terminate-all in progress."""
         self._count = 0
         self._thread = threading.Thread(target=self._watch, name="last-resort", daemon=True)
 
@@ -67,9 +71,9 @@ class SelfFenceTimer:
                     self._changed.wait()
                     continue
                 number, (due_ms, reason) = min(self._armed.items(), key=lambda item: item[1])
-                left_ms = due_ms - boottime_ms()
+                left_ms = due_ms - self._now_ms()
                 if left_ms > 0:
-                    self._changed.wait(min(left_ms, POLL_INTERVAL_MS) / 1000)
+                    self._changed.wait(min(left_ms * SLOWEST_RATE, POLL_INTERVAL_MS) / 1000)
                     continue
                 del self._armed[number]
                 self._changed.release()

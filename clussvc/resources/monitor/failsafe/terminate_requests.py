@@ -18,6 +18,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import DeadmanFired, EverythingTerminated, MonitorReport, TerminateEverything
 from clussvc.resources.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.resources.monitor.failsafe.deadman import StartGate
+from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
 from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
 from clussvc.resources.monitor.failsafe.terminator import Keep, Outcome, Terminator
 from clussvc.resources.monitor.main_loop import MainLoop
@@ -46,7 +47,10 @@ class TerminateRequests:
         report: Callable[[MonitorReport], None],
         budget_ms: Callable[[], int],
         on_suspended: Callable[[], None],
+        lease: SharedLease | None,
     ) -> None:
+        self._lease = lease
+        self._now_ms = lease.now_ms if lease is not None else boottime_ms
         self._terminator = terminator
         self._states = states
         self._loop = loop
@@ -103,10 +107,12 @@ class TerminateRequests:
         """Handle the expiry of the lease. Runs in the deadman thread."""
 
         def answer(left: Survivors) -> None:
+            if self._lease is not None and not left:
+                self._lease.mark_released()
             self._report(DeadmanFired(lease_ended_ms=ended_ms, left=left))
 
         self.unacknowledged = True
-        now_ms, budget_ms = boottime_ms(), self._budget_ms()
+        now_ms, budget_ms = self._now_ms(), self._budget_ms()
         may_suspend = any(slot.spec.suspend_ms for slot in [*self._states.slots.values()])
         # If the whole budget has passed unnoticed, the machine was paused. Fencing it would be no faster than
         # suspending, so the budget starts again, as it does in the service.

@@ -31,7 +31,7 @@ import threading
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from clussvc.linux.files import replace_file
 from clussvc.linux.process.cgroups import NO_FREEZER, ControlGroup, own_group
@@ -252,6 +252,16 @@ class MonitorCgroups:
     def _all(self) -> list[ControlGroup]:
         own = [ControlGroup(self._base.path / "resources")] if self._base is not None else []
         return own + self._former
+
+    def of_former_monitors(self) -> list[tuple[ResourceId, ControlGroup]]:
+        """Return the resources of crashed monitors with their cgroups."""
+        paths = (path for group in self._former for path in group.path.glob("resources/r-*"))
+        return [(ResourceId(unquote(path.name.removeprefix("r-"))), ControlGroup(path)) for path in paths]
+
+    def freeze_former(self) -> None:
+        """Ask the kernel to freeze all that is left of crashed monitors."""
+        for group in self._former:
+            group.freeze()
 
     def remove_stale(self) -> None:
         """Remove the cgroups of crashed monitors after their processes were killed."""

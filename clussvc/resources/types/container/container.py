@@ -271,6 +271,11 @@ class Container(ServerType):
                 self._podman("volume", "rm", name)
 
     @classmethod
+    def cgroups_to_kill(cls, record: Mapping[str, Any]) -> Sequence[str] | None:
+        """Return no cgroups: the container's mounts are on the node's own disk."""
+        return ()
+
+    @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Unmount the container's root and shared memory. podman's record of it is removed at the next online."""
         for mount in reversed(mounts()):

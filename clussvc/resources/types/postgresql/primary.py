@@ -347,6 +347,11 @@ class PostgreSQLPrimary(ResourceType):
         return True  # No other node can take over, and a restart would begin the advancing recovery again.
 
     @classmethod
+    def cgroups_to_kill(cls, record: Mapping[str, Any]) -> tuple[str, ...]:
+        """Return no cgroups: the server's processes belong to the replica, in the same monitor."""
+        return ()
+
+    @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Kill the server that was the primary."""
         ReplicaLayout.of({"Folder": record["folder"], "Port": record["port"], "User": record["user"]}).kill_primary(

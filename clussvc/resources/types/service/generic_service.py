@@ -159,6 +159,11 @@ class GenericService(ResourceType):
         return service.check() if isinstance(service, SystemdUnit) else service.runs()
 
     @classmethod
+    def cgroups_to_kill(cls, record: Mapping[str, Any]) -> Sequence[str] | None:
+        """Return the unit's cgroups, unless stopping it needs systemd."""
+        return record.get("groups")
+
+    @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Kill the service that a dead monitor left running."""
         unit, script = record.get("unit"), record.get("script")

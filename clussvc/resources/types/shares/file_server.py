@@ -120,6 +120,11 @@ class FileServer(ResourceType):
         return probe() if server.member is None else server.member.smbd_responds(probe)
 
     @classmethod
+    def cgroups_to_kill(cls, record: Mapping[str, Any]) -> Sequence[str] | None:
+        """Return no cgroups: the run directory is harmless."""
+        return ()
+
+    @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Remove the server's run directory. Its processes were killed with the resource."""
         SmbServer(Path(record["folder"])).remove()

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux.syscalls import boottime_ms
+from clussvc.linux.syscalls import arm_boottime_timer, boottime_ms
 from clussvc.model.monitor_messages import DeadmanFired, LeaseExtended, MonitorReport
+from clussvc.resources.monitor.failsafe import deadman, lease_shm
 from clussvc.resources.monitor.failsafe.deadman import Deadman
 from clussvc.resources.monitor.failsafe.lease_shm import SharedLease, make_lease_memory
 from tests.adapters.resources.conftest import Driver, wait_until
@@ -124,3 +125,39 @@ def test_lease_extensions_do_not_wake_the_monitor(tmp_path: Path) -> None:
         assert isinstance(fired, DeadmanFired)
     finally:
         driver.finish()
+
+
+@pytest.mark.parametrize("rate", [11 / 12, 13 / 12])
+def test_the_deadman_disregards_a_slewed_clock(monkeypatch: pytest.MonkeyPatch, rate: float) -> None:
+    """Time is simulated: it jumps to each expiry of the timer, which runs on the slewed clock."""
+    true_ms, fired = [1_000.0], []
+
+    def arm(timer: int, at_ms: int) -> None:
+        true_ms[0] = (at_ms + 0.01) / rate
+        arm_boottime_timer(timer, 1)
+
+    monkeypatch.setattr(lease_shm, "steady_ms", lambda: int(true_ms[0]))
+    monkeypatch.setattr(lease_shm, "boottime_lead_ms", lambda: round(true_ms[0] * (rate - 1)))
+    monkeypatch.setattr(deadman, "boottime_ms", lambda: int(true_ms[0] * rate))
+    monkeypatch.setattr(deadman, "arm_boottime_timer", arm)
+    descriptor = make_lease_memory()
+    lease, until_ms = SharedLease(descriptor), round(1_000 * rate) + 6_000
+    os.close(descriptor)
+    switch = Deadman(lambda _: fired.append(true_ms[0]), lease)
+    lease.write(1, until_ms)
+    switch.extend(until_ms)
+    switch.start()
+
+    wait_until(lambda: fired, "it fires")
+    assert 7_000 <= fired[0] <= 7_002
+
+
+def test_an_expiry_from_an_older_service_is_on_the_kernels_clock(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lease_shm, "boottime_ms", lambda: -5)
+    descriptor = make_lease_memory()
+    lease = SharedLease(descriptor)
+    lease.write(1, 1_000)
+    assert lease.now_ms() != -5
+    os.pwrite(descriptor, bytes(range(8)), 0)
+    os.close(descriptor)
+    assert lease.now_ms() == -5

@@ -1,10 +1,11 @@
-"""Releasing real processes that are slow to exit, cannot be confirmed frozen, or have data left to send."""
+"""Releasing real processes that are slow to exit, have data left to send, or have no working monitor."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import shlex
+import signal
 import socket
 import subprocess
 import sys
@@ -15,10 +16,24 @@ import pytest
 from clussvc.linux.process import cgroups, exiting
 from clussvc.linux.process.tree import kill_all, started_at
 from clussvc.linux.storage.mounts import mounts
-from clussvc.model.monitor_messages import DeadmanFired, TerminateResource
+from clussvc.linux.syscalls import boottime_ms
+from clussvc.model.monitor_messages import (
+    BringOnline,
+    DeadmanFired,
+    LeaseExtended,
+    MonitorDied,
+    OpenResource,
+    TerminateEverything,
+    TerminateResource,
+)
 from clussvc.model.states import ResourceState
-from tests.adapters.resources.conftest import WAIT_S, Driver, read_pid, spec, wait_until
-from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspendable
+from clussvc.resources.monitor.client import leftovers
+from clussvc.resources.monitor.client.connection import MonitorClient
+from clussvc.resources.monitor.client.leftovers import Leftovers
+from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
+from clussvc.resources.monitor_session import ResourcesReleased
+from tests.adapters.resources.conftest import COMMAND, WAIT_S, Driver, alive, read_pid, spec, wait_until
+from tests.adapters.resources.suspending import BUDGET_MS, Counter, needs_freezer, suspendable
 
 pytestmark = needs_freezer
 
@@ -126,3 +141,58 @@ def test_a_suspended_process_sends_its_queued_data_only_if_it_resumes(driver: Dr
             driver.send(TerminateResource(resource=app.resource, epoch=1))
             with pytest.raises(ConnectionResetError):
                 peer.recv(1)
+
+
+@pytest.fixture
+def guarded(tmp_path: Path, monkeypatch):
+    """A monitor whose client acts as the service's does. The ordinary detection of hangs is out of reach."""
+    monkeypatch.setattr(leftovers, "KILL_TIMEOUT_MS", BUDGET_MS)
+    driver = Driver(tmp_path / "run")
+    report = driver._reports.put
+    driver.host = MonitorClient(COMMAND, driver.directory, report, hang_ms=3_600_000, on_released=report)
+    yield driver.start()
+    driver.finish()
+
+
+def demand_release(driver: Driver) -> None:
+    driver.send(LeaseExtended(until_ms=boottime_ms() + 600_000, budget_ms=300))
+    driver.send(TerminateEverything(ticket=2, why="test"))
+
+
+@pytest.mark.parametrize("fault", [signal.SIGSTOP, signal.SIGKILL])
+def test_the_service_releases_the_resources_of_a_failed_monitor(guarded: Driver, tmp_path: Path, fault):
+    counter = Counter(tmp_path)
+    guarded.online(counter.application())
+    counter.wait_counting()
+    with sending(guarded, tmp_path) as (_, peer, written):
+        assert {"app", "sender"} == Leftovers(guarded.directory).running()
+        os.kill(guarded.host.pid, fault)
+        demand_release(guarded)
+
+        guarded.wait(MonitorDied)
+        guarded.wait(ResourcesReleased)
+        assert not alive(counter.pid)
+        assert receive(peer, written) < written
+
+
+@pytest.mark.parametrize("hang", ["re.match('(a*)*b', 'a' * 99)", "ctypes.PyDLL(None).sleep(600)"])
+def test_a_monitor_whose_script_holds_the_interpreter_is_killed_in_a_release(guarded: Driver, tmp_path: Path, hang):
+    (script := tmp_path / "hang.py").write_text(
+        "import ctypes, re\n"
+        "def is_alive(resource): return False\n"
+        "looks_alive = is_alive\n"
+        f"def online(resource): ctypes.PyDLL(None).mkdir(b'{tmp_path}/hangs', 0o700); {hang}\n"
+    )
+    resource = spec("hang", "Generic Script", ScriptFilepath=str(script))
+    guarded.send(OpenResource(spec=resource))
+    guarded.send(BringOnline(resource=resource.resource, epoch=1))
+    wait_until((tmp_path / "hangs").exists, "the script hangs")
+    demand_release(guarded)
+
+    assert "had to be released" in guarded.wait(MonitorDied).why
+
+
+def test_a_change_that_only_a_monitor_can_undo_is_not_harmless(tmp_path: Path):
+    assert Leftovers(tmp_path).release()
+    UndoLog(tmp_path).write(UndoRecord(resource="disk", type="Physical Disk", made={}))
+    assert not Leftovers(tmp_path).release()

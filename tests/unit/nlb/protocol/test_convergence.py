@@ -321,7 +321,7 @@ def test_stalled_host_drops_its_map() -> None:
     wire.send(1, NlbTick())
 
     assert not wire.tables[1].active
-    assert any("sent no heartbeat for 299 ms" in note.message for _, note in wire.notes)
+    assert any("sent no heartbeat for 253 ms" in note.message for _, note in wire.notes)
 
 
 def test_forged_frames_are_counted_and_logged_once() -> None:
