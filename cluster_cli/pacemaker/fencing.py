@@ -250,7 +250,7 @@ def _obstacle(cib: Cib, device: Stonith, targets: Sequence[str]) -> str:
     if not re.fullmatch(r"fence_\w+", agent) or agent == "fence_heuristics_ping":
         return "create a device with an agent of the package fence-agents that powers the node off"
     if "unfencing" in provides or agent in ("fence_scsi", "fence_mpath"):
-        return "nodes are not unfenced when they join; use power fencing, or the reservations of a Physical Disk"
+        return "nodes would be unfenced beside Pacemaker; create it after the takeover, or use power fencing"
     if _action(cib, device) not in ("reboot", "off", "on"):
         return f"its action {_action(cib, device)} does not power the node off"
     if not targets:

@@ -38,7 +38,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }} could not be fenced
-          description: "Its groups wait until it is confirmed to be off; 'cluster node' shows what to do."
+          description: "It may still run resources, or hold up its groups; 'cluster node' shows what to do."
 
       - alert: ClussvcNodeDown
         expr: max by (cluster, node) (clussvc_node_state{state="Down"} and on (cluster, instance) clussvc_quorate == 1) == 1

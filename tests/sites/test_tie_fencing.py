@@ -87,6 +87,19 @@ def test_the_idle_node_fences_a_frozen_owner_and_takes_over(two: tuple[Cluster, 
     eventually(lambda: f"switched off node {active.name}" in cluster.command("events", on=idle), "it is recorded")
 
 
+@pytest.mark.parametrize("owner_is_deaf", [True, False])
+def test_a_node_that_receives_nothing_loses(two: tuple[Cluster, PowerStrip], owner_is_deaf: bool) -> None:
+    cluster, strip = two
+    active = cluster.owner(on=cluster.lab[1])
+    (idle,) = (each for each in cluster.lab.nodes if each is not active)
+    deaf, other = (active, idle) if owner_is_deaf else (idle, active)
+    cluster.lab.drop(("any", deaf))
+    cluster.wait_nodes({other.name: "Up", deaf.name: "Down"}, on=other)
+    cluster.wait_group(other.name, on=other)
+
+    assert strip.switched == [deaf.name]
+
+
 @pytest.mark.parametrize("how", ["stop_service", "kill_service"])
 def test_a_service_that_ends_is_not_fenced(two: tuple[Cluster, PowerStrip], how: str) -> None:
     cluster, strip = two

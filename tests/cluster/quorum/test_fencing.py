@@ -94,14 +94,14 @@ def strip(cluster: Cluster) -> Iterator[PowerStrip]:
             *("fence", f"STRIP {node.name}", "/create", f"/node:{node.name}", f"/agent:{made.agent}"),
             *("/prop", "Timeout=15000", "/priv", f"plug={made.directory}", f"ip={node.name}"),
         )
-    cluster.command("/prop", "FencingRequired=1")
+    cluster.command("/prop", "FencingRequired=1", "FencingDelay=1")
     cluster.wait_caught_up()
     yield made
     made.close()
     up = next(node for node in cluster.lab.nodes if node.service() is not None)
     for node in cluster.lab.nodes:
         cluster.command("fence", f"STRIP {node.name}", "/delete", on=up)
-    cluster.command("/prop", "FencingRequired=0", on=up)
+    cluster.command("/prop", "FencingRequired=0", "FencingDelay=5", on=up)
 
 
 def stop_processes(node: Node) -> None:
