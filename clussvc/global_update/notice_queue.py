@@ -32,6 +32,7 @@ from clussvc.model.resources.state_properties import is_state
 from clussvc.model.security.redaction import without_secrets
 
 QUEUE_MAX: Final = 1_000
+PER_RESOURCE_MAX: Final = 200
 """Further notices are dropped; the service log has their text."""
 STABLE_PER_ENTRY_MAX: Final = 500
 VALUES_LENGTH_MAX: Final = 100_000
@@ -60,6 +61,8 @@ class NoticeQueue:
         """Queue a notice from a monitor."""
         resource = config.resources.get(notice.resource)
         if resource is None or len(self._waiting) >= QUEUE_MAX:
+            return
+        if sum(getattr(waiting, "resource", None) == resource.id for waiting in self._waiting) >= PER_RESOURCE_MAX:
             return
         text = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX] if notice.text else ""
         update = self._update(notice, resource.type, text)

@@ -15,6 +15,8 @@ from clussvc.model.monitor_messages import PropertyChanged, PropertyValue
 
 CHANGES_MAX = 2_000
 """Maximum number of pending properties, over all resources."""
+PER_RESOURCE_MAX = 600
+"""Enough to replace all properties of one resource, but not to crowd out the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,7 +40,8 @@ class PropertyChanges:
         """Queue a change. Returns False if the queue is full."""
         values = self._waiting.get(change.resource, {})
         known = next((name for name in values if name.casefold() == change.name.casefold()), change.name)
-        if known not in values and sum(map(len, self._waiting.values())) >= CHANGES_MAX:
+        is_full = len(values) >= PER_RESOURCE_MAX or sum(map(len, self._waiting.values())) >= CHANGES_MAX
+        if known not in values and is_full:
             return False
         self._waiting.setdefault(change.resource, {})[known] = change.value
         return True

@@ -145,7 +145,9 @@ class TypeInspector:
         found: list[Sequence[str]] = []
         for at in range(0, len(questions), BATCH_SIZE):
             some = [[name, codec.to_plain(dict(values))] for name, values in questions[at : at + BATCH_SIZE]]
-            limit_s = REPLY_TIMEOUT_S + timeout_s * len({code_of(name, values) for name, values in some})
+            limit_s = REPLY_TIMEOUT_S + timeout_s * len(
+                {code_of(*question) for question in questions[at : at + BATCH_SIZE]}
+            )
             with self._lock:
                 found += self._request({"ask": "ready", "resources": some, "limit_s": timeout_s}, limit_s)["problems"]
         return found

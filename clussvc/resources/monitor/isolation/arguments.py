@@ -57,7 +57,7 @@ def environment(variables: Any) -> dict[str, str]:
 
 def check_duration(name: str, value: object) -> None:
     """Check a number of milliseconds."""
-    if not isinstance(value, Real) or (isinstance(value, float) and math.isnan(value)):
+    if (isinstance(value, float) and math.isnan(value)) or not isinstance(value, Real):
         raise wrong(name, value, "a number of milliseconds")
 
 
