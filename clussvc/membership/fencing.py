@@ -198,7 +198,7 @@ class FenceCoordinator:
             return False
         suspects = table.suspects(config.timing.lease_ms, now_ms) if leads else ()
         for member in config.nodes.values():
-            if leads and member.fence_pending:
+            if member.fence_pending and (leads or runs_nothing(config, table, member, now_ms)):
                 return False
             if member.up and member.id != node:
                 heartbeat = table.last(member.id)
@@ -224,6 +224,10 @@ class FenceCoordinator:
         targets = self._targets(config, node, coordinator)
         self._forget_obsolete(config, targets, leads=leads)
         self._failure_quorum, self._cancelled = failure_quorum, []
+        for member in () if leads else config.nodes.values():
+            # The coordinator may be the one node that does not hear it.
+            if member.fence_pending and runs_nothing(config, table, member, now_ms):
+                self._cancel(member)
         orders = []
         for member in targets.values():
             self._track_releasing(member, table, now_ms)

@@ -114,6 +114,21 @@ def test_what_ends_a_pending_fence(seed: int, how: str) -> None:
     assert (0, False) == (world.node("n1").power, world.config.nodes[N1].fence_pending)
 
 
+@pytest.mark.parametrize("listener", ["n2", "n3"])
+def test_any_member_that_hears_a_clean_node_cancels_its_fence(listener: str) -> None:
+    world, _ = cluster(FenceAgent())
+    world.partition({"n1"}, {"n2", "n3"})
+    world.run_until(lambda: world.config.nodes[N1].fence_pending)
+    world.heal()
+    for other in ("n2", "n3"):
+        world.cut_one_way(other, "n1")
+        if other != listener:
+            world.cut_one_way("n1", other)
+    world.run_for(6_000)
+
+    assert (0, []) == (world.node("n1").power, problems(world))
+
+
 def rejoin_with(world: World, agent: FenceAgent) -> None:
     world.agents["d0"] = agent
     world.partition({"n1"}, {"n2"}, {"n3"})
