@@ -93,6 +93,7 @@ from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.quorum.witness import QueryWitness
 from tests.simulation.checker import InvariantChecker
+from tests.simulation.components import older_release
 from tests.simulation.components.health import HealthWatchers
 from tests.simulation.components.heartbeats import SimHeartbeats
 from tests.simulation.components.local_disk import Disk
@@ -171,6 +172,8 @@ class World:
         self.random = random.Random(seed)
         self.level = LEVEL_MAX if newest or seed % 3 else 0
         """The functional level. Every third seed uses level 0, as in a cluster created by an older release."""
+        self.older = {node for node in range(1, nodes + 1) if not self.level and seed // 3 >> node % 4 & 1}
+        """The nodes of such a cluster that have not been upgraded yet."""
         self.short_heartbeats = seed % 2 == 1
         """Every second seed uses the short heartbeats of large clusters, whatever its size."""
         self.scheduler = Scheduler()
@@ -470,6 +473,8 @@ class World:
         if restart_state is not None:
             machine.core.resume(restart_state)
         machine.heartbeats = self._make_heartbeats(machine, sent)
+        if machine.id in self.older:
+            older_release.downgrade(machine)
         known = self.log.entries[-1][1] if self.log.entries else None
         members = frozenset(known.nodes if known is not None else ()) | {machine.id}
         try:
@@ -919,6 +924,7 @@ class World:
 
         return SimHeartbeats(
             sent=sent,
+            level=older_release.LEVEL if machine.id in self.older else LEVEL_MAX,
             short=self.short_heartbeats,
             node=machine.id,
             boot=boot,

@@ -30,6 +30,9 @@ SETTLE_HEARTBEATS: Final = 3
 CONNECTION_SETTLE_MS: Final = 600
 """The same time for TCP connections, which are polled."""
 
+RETRY_HANDOVER_MS: Final = 300_000
+"""The pause before another handover that would only let a node with failing connections rejoin."""
+
 RELAPSE_MS: Final = 3_000
 """A connection that fails again within this time has not recovered until it has worked for this long."""
 
@@ -151,7 +154,7 @@ def find_handover(config: Config, links: LinkMatrix, node: NodeId, is_quorum: Is
     wait_ms, pause_ms = settle_ms(timing), timing.down_after_ms()
     if links.linked(best) - own <= links.exchanging(node):
         # An idle connection may only look better, as when large packets are lost. The role must not circle.
-        wait_ms, pause_ms = max(wait_ms, CONNECTION_SETTLE_MS), 3 * slow_ms
+        wait_ms, pause_ms = max(wait_ms, CONNECTION_SETTLE_MS), 3 * slow_ms if urgent else RETRY_HANDOVER_MS
     return Handover(successor=best, urgent=urgent, wait_ms=wait_ms if urgent else slow_ms, pause_ms=pause_ms)
 
 

@@ -4,7 +4,7 @@ If some nodes have quorum, reach each other and can write, then within the state
 
 * **served**: every group runs, on a node that is not known to be deaf or mute.
 * **commits**: a change made on any member commits.
-* **settled**: no group has moved twice, and members and owners no longer change.
+* **settled**: no group has moved twice, owners no longer change, and no further member is lost.
 * **cheapest remedy**: no node is excluded if one node reaches all, and each has a lease.
 * **true links**: no node says that all is well, names a link that works, or omits a cut between two members.
 
@@ -102,7 +102,8 @@ class _Trial:
         self._check_commits()
         settled = self._placement()
         self._watch(max(quiet_ms, began_ms + STATUS_MS - world.now_ms))
-        if settled != self._placement():
+        members, owners = self._placement()
+        if owners != settled[1] or not members.items() >= settled[0].items():
             raise Violation("settled", f"{settled} became {self._placement()}")
         self._check_moves(first_entry)
         self._check_status()
@@ -235,8 +236,9 @@ class _Trial:
             false = named[Channel.HEARTBEATS] - self._no_heartbeats
             false |= {each for each in named[Channel.CONNECTION] if self._no_streams.isdisjoint({each, each[::-1]})}
             heard = {node for node in members if (node, machine.id) not in self._no_heartbeats}
-            omitted = self._no_heartbeats - named[Channel.HEARTBEATS]
-            omitted |= self._directions(self._case.no_tcp) - named[Channel.CONNECTION]
-            omitted = {each for each in omitted if members >= {machine.id, *each} and each[1] in heard}
+            omitted = {each for each in self._no_heartbeats - named[Channel.HEARTBEATS] if each[1] in heard}
+            blocked = self._directions(self._case.no_tcp) - named[Channel.CONNECTION]
+            omitted |= {each for each in blocked if each[0] in heard}
+            omitted = {each for each in omitted if members >= {machine.id, *each}}
             if false or omitted:
                 raise Violation("true links", f"{machine.name} blames {sorted(false)} and omits {sorted(omitted)}")

@@ -38,6 +38,7 @@ class SimHeartbeats:
         wake_core: Callable[[], None],
         heard: Callable[[NodeId, NodeId, int, int], None],
         sent: int = 0,
+        level: int = LEVEL_MAX,
         short: bool = False,
     ) -> None:
         """``awake`` returns whether the process runs, and ``send`` sends to all peers. ``heard`` reports an accepted
@@ -45,7 +46,7 @@ class SimHeartbeats:
         of large clusters at any size; ``send`` also gets the function that composes them.
         """
         options = {"short_peers": 1} if short else {}
-        self._native = Heartbeats(node, boot, KEY, level=LEVEL_MAX, sent=sent, **options)
+        self._native = Heartbeats(node, boot, KEY, level=level, sent=sent, **options)
         self._payload = PayloadWriter(self._native)
         self._node = node
         self._clock = clock

@@ -1,0 +1,151 @@
+"""The availability guarantee under chosen lasting faults, and a mutation for each rule that it rests on."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+
+from clussvc.core.links import LinkSupervisor
+from clussvc.membership import regroup
+from clussvc.membership.links.matrix import LinkMatrix
+from clussvc.membership.links.working_set import FailingConnections, Probation
+from clussvc.model.states import NodePhase
+from tests.simulation.availability.cases import Case, both_ways, enumerated, patterns
+from tests.simulation.availability.check import run_case
+from tests.simulation.checker import Violation
+from tests.simulation.components.administrator import Administrator, create_fence_device, require_fencing
+from tests.simulation.mutations.base import broken_by
+from tests.simulation.world import World
+
+NO_HUB = Case(nodes=5, cut=both_ways((1, 2), (3, 4), (4, 5)))
+
+
+def endure(case):
+    outcome = run_case(case)
+    if outcome.rule:
+        raise Violation(outcome.rule, outcome.what)
+    assert outcome.outage_ms is not None
+
+
+def serving_follower(world):
+    world.form()
+    group = world.make_group("web", {"app": []}, on="n2")
+    world.run_until(lambda: world.online_on(group) == "n2")
+    assert world.leader == 1
+    return group
+
+
+def deafen(world):
+    world.cut_one_way("n1", "n2")
+    world.cut_one_way("n3", "n2")
+
+
+def deaf_owner_is_replaced_as_fast_as_a_dead_one_and_not_fenced():
+    with World(nodes=3, seed=1, log="raft") as world:
+        group, administrator = serving_follower(world), Administrator(world)
+        administrator.run(create_fence_device("pdu", 2))
+        administrator.run(require_fencing(1))
+        world.run_until(lambda: not administrator.under_way)
+        deafen(world)
+        world.run_until(lambda: world.online_on(group) in ("n1", "n3"), limit_ms=2 * world.timing.down_after_ms())
+        world.run_for(8_000)
+        assert world.node("n2").alive
+        assert "heartbeats from n1 and n3 do not reach n2" in world.config.nodes[2].down_because
+
+
+def flapping_node_stays_out():
+    with World(nodes=3, seed=1, log="raft") as world:
+        serving_follower(world)
+        for _ in range(6):
+            deafen(world)
+            world.run_for(1_800)
+            world.heal()
+            world.run_for(2_000)
+        assert world.config.nodes[2].incarnation <= 3
+        world.settle(limit_ms=5_000)
+
+
+def nothing_is_stopped_that_nobody_could_take_over():
+    with World(nodes=3, seed=1, log="raft") as world:
+        group = serving_follower(world)
+        for machine in world.nodes.values():
+            machine.disk.full = True
+        world.run_for(2_000)
+        world.partition({"n1"}, {"n2"})
+        for _ in range(80):
+            world.run_for(100)
+            assert (world.running_on(group), world.node("n2").core.phase) == ({"n2"}, NodePhase.MEMBER)
+
+
+_coordinate = LinkSupervisor.coordinate
+_hand_over = LinkSupervisor._hand_over
+
+
+def _deny_regardless(links, config, **arguments):
+    _coordinate(links, config, **arguments)
+    links._denied = links.excluded.keys()
+    links.notes = links._write_notes(config)
+
+
+MUTATIONS = {
+    "no handover": (
+        (LinkSupervisor, "_hand_over", lambda *_: False),
+        partial(endure, Case(nodes=3, cut=both_ways((1, 2)))),
+    ),
+    "coordinator without a lease stays": (
+        (LinkSupervisor, "_hand_over", lambda links, config, quorum: quorum and _hand_over(links, config, quorum)),
+        partial(endure, Case(nodes=3, no_udp=((2, 1), (3, 1)))),
+    ),
+    "only the coordinator withholds": (
+        (LinkSupervisor, "_denied_by_coordinator", lambda links, config: links._denied),
+        partial(endure, NO_HUB),
+    ),
+    "excluded counts as released": ((regroup, "has_released", lambda *_: True), partial(endure, NO_HUB)),
+    "own report ignored": (
+        (regroup, "has_released", lambda *_: False),
+        deaf_owner_is_replaced_as_fast_as_a_dead_one_and_not_fenced,
+    ),
+    "no probation": ((Probation, "waiting", lambda *_: set()), flapping_node_stays_out),
+    "excluded without a successor": (
+        (LinkSupervisor, "coordinate", _deny_regardless),
+        nothing_is_stopped_that_nobody_could_take_over,
+    ),
+    "ended incarnation keeps its lease": (
+        (LinkSupervisor, "read_notes", lambda *_: None),
+        partial(endure, Case(nodes=3, profile="vm", paused=(2,))),
+    ),
+    "deaf owner keeps the quorum disk": (
+        (LinkMatrix, "is_one_way", lambda *_: False),
+        partial(endure, Case(nodes=3, quorum="disk-leases", cut=((2, 1), (3, 1)))),
+    ),
+    "connections cause no tie": (
+        (LinkSupervisor, "_find_stranded", lambda *_: frozenset()),
+        partial(endure, Case(nodes=2, quorum="witness", no_tcp=both_ways((1, 2)))),
+    ),
+    "a new connection counts as recovery": (
+        (FailingConnections, "update", lambda connections, errors, exchanging, now_ms: errors),
+        partial(endure, Case(nodes=3, no_large=((2, 1), (2, 3)))),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", MUTATIONS)
+def test_the_scenario_passes_only_without_its_mutation(name):
+    change, scenario = MUTATIONS[name]
+    scenario()
+    with broken_by(change)(), pytest.raises(AssertionError):
+        scenario()
+
+
+@pytest.mark.parametrize("case", [case for case in enumerated(3) if case.quorum == "majority"], ids=str)
+def test_every_link_pattern_of_three_nodes(case):
+    outcome = run_case(case)
+
+    assert not outcome.rule, outcome.what
+    assert (outcome.outage_ms is not None) == (len({frozenset(direction) for direction in case.cut}) < 3)
+
+
+def test_the_patterns_are_all_graphs_with_one_distinguished_node():
+    """These are the known numbers of rooted directed and undirected graphs, without the one that has no cut."""
+    assert [len(patterns(nodes, two_way=nodes == 5)) + 1 for nodes in (2, 3, 4, 5)] == [4, 36, 752, 90]
