@@ -26,7 +26,7 @@ import ssl
 import threading
 import time
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -80,6 +80,9 @@ UNREACHABLE_S = 1.0
 
 STALLED_TIMEOUTS = 2
 """After this many retransmissions in a row, which take 0.6 s or more, a connection is reported before it breaks."""
+
+PADDING_BYTES = 10_000
+"""More than fits into a jumbo frame."""
 
 QUEUE_MESSAGES_MAX = 4_096
 QUEUE_BYTES_MAX = 32 * 1024 * 1024
@@ -271,6 +274,11 @@ class StreamTransport:
                 return False
         connection.write(frame)
         return True
+
+    def send_padding(self, peers: Iterable[int]) -> None:
+        """Send each peer a large frame of a kind that every release ignores from a member."""
+        for node_id in peers:
+            self.send(node_id, FrameKind.AUTHORITY_REPLY, bytes(PADDING_BYTES))
 
     def open_channel(self, node_id: int, kind: FrameKind) -> MemberChannel:
         """Open a further connection to a peer, at the address that works now. Blocks. Raises OSError, ClusterError."""

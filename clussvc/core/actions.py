@@ -139,6 +139,13 @@ class ResignLeadership:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class SendPadding:
+    """Send each of these peers a meaningless message that needs full-sized packets. A wrong MTU then shows."""
+
+    peers: tuple[NodeId, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class AddLogMember:
     """Add a member to the replicated log. Repeated until LeadershipChanged lists the member."""
 
@@ -213,6 +220,7 @@ Action = (
     | SendQuorumChange
     | PrepareLastWill
     | ForgetLeader
+    | SendPadding
     | ResignLeadership
     | Propose
     | AddLogMember

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Set
 
-from clussvc.core.actions import ResignLeadership
+from clussvc.core.actions import ResignLeadership, SendPadding
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
@@ -21,6 +21,8 @@ from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LinkFault
 from clussvc.quorum.majority import is_majority
 from clussvc.quorum.ranking import wins_tie
+
+PADDING_INTERVAL_MS = 500
 
 OLD_REPORTS_MAX = 64
 """Releases before functional level 2 drop a heartbeat that has more reports and notes."""
@@ -47,7 +49,7 @@ class LinkSupervisor:
         self._unconnected: Mapping[NodeId, str] = {}
         self._connections = FailingConnections()
         self._probation = Probation()
-        self._observed_ms = self._decided_ms = context.now_ms
+        self._observed_ms = self._decided_ms = self._padded_ms = context.now_ms
         self._resigned_ms: int | None = None
         self._restart_timers()
 
@@ -68,7 +70,7 @@ class LinkSupervisor:
         if passed_ms > lost_after_ms(context.timing):
             self._restart_timers()  # This node was stalled, so it does not know whether the faults have lasted.
         if unconnected or self._unconnected:
-            unconnected = self._connections.update(unconnected, self.matrix.exchanging(context.node), now_ms)
+            unconnected = self._watch_connections(unconnected)
         self._observed_ms, self._unconnected = now_ms, unconnected
         links = self.matrix = observe_links(context.node, context.table, unconnected, context.timing, now_ms)
         if not links.intact or self._faults.since_ms or self.unfit or self.stranded:
@@ -79,6 +81,16 @@ class LinkSupervisor:
             self.unfit = self._find_unfit(config)
             self.stranded = self._find_stranded(config)
         self.notes = self._write_notes(config)
+
+    def _watch_connections(self, errors: Mapping[NodeId, str]) -> Mapping[NodeId, str]:
+        """Return the connections that fail. While one keeps failing, all must prove that they carry large packets."""
+        context = self._context
+        peers = self.matrix.exchanging(context.node) - {context.node}
+        failing = self._connections.update(errors, peers, context.now_ms)
+        if self._connections.relapsed and context.now_ms - self._padded_ms >= PADDING_INTERVAL_MS:
+            self._padded_ms = context.now_ms
+            context.actions.append(SendPadding(peers=tuple(sorted(peers))))
+        return failing
 
     def _is_quorum(self, nodes: Set[NodeId]) -> bool:
         if self._quorum.disk is not None:

@@ -38,6 +38,7 @@ from clussvc.core.actions import (
     Reply,
     ResignLeadership,
     SeekQuorumDisk,
+    SendPadding,
     SendQuorumChange,
     SetPeers,
     StartMonitor,
@@ -796,6 +797,8 @@ class World:
                 self.log.give_back(machine)
             case ResignLeadership():
                 self.log.resign(machine, action.successor)
+            case SendPadding():
+                self.network.send_padding(machine.id, action.peers)
             case ForgetLeader():
                 self.log.forget_leader(machine, action.node)
             case StartMonitor():

@@ -71,7 +71,7 @@ class FailingConnections:
     def __init__(self) -> None:
         self._failing: Set[NodeId] = frozenset()
         self._failed_ms: dict[NodeId, int] = {}
-        self._relapsed: dict[NodeId, str] = {}
+        self.relapsed: dict[NodeId, str] = {}
 
     def update(self, errors: Mapping[NodeId, str], exchanging: Set[NodeId], now_ms: int) -> dict[NodeId, str]:
         """Return the failing connections and their errors. Only peers that exchange heartbeats can relapse."""
@@ -79,9 +79,9 @@ class FailingConnections:
             peer: at_ms for peer, at_ms in self._failed_ms.items() if peer in exchanging and now_ms - at_ms < RELAPSE_MS
         }
         again = {peer: error for peer, error in errors.items() if peer not in self._failing}
-        self._relapsed = {peer: error for peer, error in (self._relapsed | again).items() if peer in recent}
+        self.relapsed = {peer: error for peer, error in (self.relapsed | again).items() if peer in recent}
         self._failing, self._failed_ms = errors.keys(), recent | dict.fromkeys(errors, now_ms)
-        return {**self._relapsed, **errors}
+        return {**self.relapsed, **errors}
 
 
 class CutOffNodes:

@@ -127,6 +127,7 @@ class _Trial:
             machine.disk.full = True
         for machine in self._machines(case.paused):
             world.suspend(machine.name)
+            world.close_port(machine.name)
         self._paused_us = world.scheduler.now_us
         for machine in self._machines(case.crashed):
             world.crash(machine.name)
@@ -140,7 +141,6 @@ class _Trial:
                 for each in world.nodes.values()
             )
             allowed_ms = 2 * machine.config.timing.heartbeat_interval_ms if hears else machine.config.timing.lease_ms
-            world.close_port(machine.name)
             machine.clock.lose(world.scheduler.now_us - self._paused_us)
             world.resume(machine.name)
             machine.excused_until_us += allowed_ms * 1000

@@ -15,6 +15,7 @@ from tests.simulation.availability.cases import Case, both_ways, enumerated, pat
 from tests.simulation.availability.check import run_case
 from tests.simulation.checker import Violation
 from tests.simulation.components.administrator import Administrator, create_fence_device, require_fencing
+from tests.simulation.components.network import Network
 from tests.simulation.mutations.base import broken_by
 from tests.simulation.world import World
 
@@ -122,6 +123,10 @@ MUTATIONS = {
     "connections cause no tie": (
         (LinkSupervisor, "_find_stranded", lambda *_: frozenset()),
         partial(endure, Case(nodes=2, quorum="witness", no_tcp=both_ways((1, 2)))),
+    ),
+    "large packets are not tried again": (
+        (Network, "send_padding", lambda *_: None),
+        partial(endure, Case(nodes=3, no_large=((2, 1), (2, 3)))),
     ),
     "a new connection counts as recovery": (
         (FailingConnections, "update", lambda connections, errors, exchanging, now_ms: errors),

@@ -146,6 +146,12 @@ class Network:
             return
         self._transmit(stream, sender, receiver, frame)
 
+    def send_padding(self, sender: NodeId, receivers: Iterable[NodeId]) -> None:
+        """Send large frames that their receivers ignore."""
+        for receiver in receivers:
+            if self.reaches(sender, receiver):
+                self._jams(self._streams[frozenset((sender, receiver))], sender, receiver, bytes(LARGE_BYTES + 1))
+
     def _jams(self, stream: _Stream, sender: NodeId, receiver: NodeId, frame: bytes) -> bool:
         """Return whether the frame is too large, or is queued behind one that is."""
         way = sender, receiver
