@@ -163,6 +163,7 @@ nav:
           - decisions/restarted-service.md
           - decisions/last-wills.md
           - decisions/unhealthy-nodes.md
+          - decisions/partial-faults.md
           - decisions/slow-and-full-disks.md
           - decisions/fencing.md
           - decisions/fencing-tie-breaker.md

@@ -27,8 +27,8 @@ busy disk, is not a fault.
 
 **Withdrawing** ends the incarnation in the usual way (rule R2): all resources are terminated within the release budget.
 The node must then be declared down although it is still reachable. Its heartbeats state that it runs nothing, which a
-coordinator that receives them accepts. A coordinator that does not receive them, or runs an older release, needs
-silence (rule R3), so shortly afterwards the node suppresses its heartbeats.
+coordinator that receives them accepts. One that does not receive them excludes the node. An older release cannot do
+that, and a tie-breaker acts only on silence, so in those cases the node suppresses its heartbeats shortly afterwards.
 
 Suppression alternates with normal sending, because there may have been no coordinator in the meantime, and because the
 log only adds reachable nodes. The log leader keeps sending, since the log needs it, and proposes its own NodeDown. So
