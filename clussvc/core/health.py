@@ -5,6 +5,7 @@ The rules are in :mod:`clussvc.membership.node_health` and :mod:`clussvc.members
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Mapping
 
 from clussvc.core.context import NodeContext
@@ -19,17 +20,22 @@ from clussvc.membership.link_diagnosis import (
     SHOW_AFTER_MS,
     LinkDiagnosis,
     LogLag,
-    NodeLabel,
     diagnose_self,
     unhealthy_nodes,
 )
+from clussvc.membership.links.description import NodeLabel
+from clussvc.membership.links.history import LinkHistory
+from clussvc.membership.links.matrix import lost_after_ms
 from clussvc.membership.links.working_set import settle_ms
 from clussvc.membership.node_health import LogContact, NodeHealth, NodeProbeResult, SurvivorQuorum
 from clussvc.model.config import Config
-from clussvc.model.ids import NodeId
+from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.reports import Severity
 from clussvc.model.states import HealthFault, NodePhase
-from clussvc.model.view import LinkFault
+from clussvc.model.view import Channel, LinkFault
+
+EVENTS_MAX = 64
+"""The number of events that may wait for the log. Further ones go to the service log."""
 
 
 class HealthSupervisor:
@@ -42,6 +48,10 @@ class HealthSupervisor:
         self.own = NodeHealth(context.node, probe)
         self.links = LinkSupervisor(context, quorum)
         self.diagnosis = LinkDiagnosis()
+        self._history = LinkHistory()
+        self._events: deque[ReportNodeFault] = deque()
+        self._request: RequestId | None = None
+        """The request id under which the first of those events was proposed."""
         self.lost_log = False
         """Whether this node has lost its Raft log and waits for a new one. Only messages depend on it."""
         self.lag = LogLag()
@@ -132,7 +142,16 @@ class HealthSupervisor:
     @property
     def link_faults(self) -> tuple[LinkFault, ...]:
         """The link faults to show. A node without a log sends no heartbeats, which is no fault of its links."""
-        return () if self.lost_log else self.links.faults(max(SHOW_AFTER_MS, settle_ms(self._context.timing)))
+        timing = self._context.timing
+        faults = () if self.lost_log else self.links.faults(max(SHOW_AFTER_MS, settle_ms(timing)))
+        # A killed service refuses connections at once, but counts as running until its heartbeats are missed.
+        missed_ms = lost_after_ms(timing) + 2 * timing.heartbeat_interval_ms
+        return tuple(fault for fault in faults if fault.channel is Channel.HEARTBEATS or fault.duration_ms > missed_ms)
+
+    @property
+    def heard(self) -> frozenset[NodeId]:
+        """This node and the peers whose heartbeats it receives."""
+        return frozenset((self._context.node, *self.links.matrix.heard))
 
     def unhealthy_nodes(self, config: Config) -> Mapping[NodeId, str]:
         """Return the nodes that must not be given groups, each with the reason."""
@@ -148,20 +167,35 @@ class HealthSupervisor:
 
         The coordinator reports to the event history where it can. A node that is not a member uses its service log.
         """
-        context, config, probe = self._context, self._context.config, self.own.probe
+        context, probe, links = self._context, self.own.probe, self.link_faults
         labels = {peer: NodeLabel(name=each.name, port=each.port) for peer, each in self._network.peers.items()}
         me = context.member
         port = me.port if me else next((each.port for each in labels.values()), 0)
         labels[context.node] = NodeLabel(name=context.name if context.config else "this node", port=port)
         own = diagnose_self(labels[context.node], self.fault, probe, context.leader.node, lost_log=self.lost_log)
-        self.diagnosis.evaluate(
-            labels, context.node, own, context.table, probe, context.timing, context.now_ms, lost_log=self.lost_log
-        )
-        if not context.leader.here and context.phase is NodePhase.MEMBER:
-            return
-        for node, text in self.diagnosis.take_unreported(context.now_ms).items():
-            update = ReportNodeFault(node=node, because=text)
-            if context.leader.here and config is not None and node in config.nodes and allowed_at_level(config, update):
-                context.propose(f"trouble {node}", update)
-            else:
-                context.log("node.trouble", f"{text}.", 0, Severity.WARNING)
+        self.diagnosis.evaluate(labels, context.node, own, context.table, probe, context.timing, context.now_ms, links)
+        is_member = context.phase is NodePhase.MEMBER
+        if is_member and context.coordinator is None:
+            return  # The events are left to the next coordinator.
+        events = self._history.take_events(labels, links, self.heard, context.now_ms)
+        if context.leader.here or not is_member:
+            for node, text in (*self.diagnosis.take_unreported(context.now_ms).items(), *events):
+                self._report(ReportNodeFault(node=node, because=text))
+        self._propose_event()
+
+    def _report(self, event: ReportNodeFault) -> None:
+        context, config = self._context, self._context.config
+        is_allowed = config is not None and event.node in config.nodes and allowed_at_level(config, event)
+        if context.leader.here and is_allowed and len(self._events) < EVENTS_MAX:
+            self._events.append(event)
+        else:
+            context.log("node.trouble", f"{event.because}.", 0, Severity.WARNING)
+
+    def _propose_event(self) -> None:
+        """Propose the oldest event under one request id until the log has answered."""
+        context = self._context
+        if context.config is not None and self._request in context.config.recent:
+            self._events.popleft()
+            self._request = None
+        if self._events and context.coordinator is not None and not context.proposals.is_busy("trouble"):
+            self._request = context.propose("trouble", self._events[0], request=self._request)

@@ -11,6 +11,7 @@ from clussvc.core.actions import ResignLeadership, SendPadding
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
+from clussvc.membership.link_diagnosis import SHOW_AFTER_MS
 from clussvc.membership.links.description import describe_faults
 from clussvc.membership.links.matrix import LinkMatrix, lost_after_ms, observe_links
 from clussvc.membership.links.working_set import CutOffNodes, Durations, FailingConnections, Probation, find_handover
@@ -51,11 +52,13 @@ class LinkSupervisor:
         self._probation = Probation()
         self._observed_ms = self._decided_ms = self._padded_ms = context.now_ms
         self._resigned_ms: int | None = None
+        self._faults: Durations[tuple[Channel, NodeId, NodeId]] = Durations()
         self._restart_timers()
 
     def _restart_timers(self) -> None:
         self.cut_off = CutOffNodes(self._context.node)
-        self._faults: Durations[tuple[Channel, NodeId, NodeId]] = Durations()
+        shown = self._faults.lasting(SHOW_AFTER_MS, self._observed_ms)  # The status must not flicker under load.
+        self._faults.update([fault for fault in self._faults.since_ms if fault in shown], self._observed_ms)
         self._halves: Durations[frozenset[NodeId]] = Durations()
         self.step_down()
 
@@ -65,7 +68,7 @@ class LinkSupervisor:
         """Update the matrix and the notes, at most twice per heartbeat interval."""
         context, config, now_ms = self._context, self._context.config, self._context.now_ms
         passed_ms = now_ms - self._observed_ms
-        if config is None or 2 * passed_ms < context.timing.heartbeat_interval_ms:
+        if 2 * passed_ms < context.timing.heartbeat_interval_ms:
             return
         if passed_ms > lost_after_ms(context.timing):
             self._restart_timers()  # This node was stalled, so it does not know whether the faults have lasted.
@@ -77,10 +80,12 @@ class LinkSupervisor:
             faults = [(Channel.HEARTBEATS, *direction) for direction in sorted(links.no_heartbeats)]
             faults += [(Channel.CONNECTION, *direction) for direction in sorted(links.no_connection)]
             self._faults.update(faults, now_ms)
+            if config is None:
+                return  # A joining node only reports its faults.
             self.cut_off.observe(links, self._is_quorum, now_ms)
             self.unfit = self._find_unfit(config)
             self.stranded = self._find_stranded(config)
-        self.notes = self._write_notes(config)
+        self.notes = self._write_notes(config) if config is not None else ()
 
     def _watch_connections(self, errors: Mapping[NodeId, str]) -> Mapping[NodeId, str]:
         """Return the connections that fail. While one keeps failing, all must prove that they carry large packets."""

@@ -291,10 +291,13 @@ class NodeCore:
                     released=self._outages.has_released(peer, now_ms),
                     cleaning_up=self._outages.is_cleaning_up(peer, now_ms),
                     missing=context.table.is_missing(peer, now_ms),
+                    tcp_only=peer in self._health.diagnosis.tcp_only,
                 )
                 for peer in self._network.peers
             },
             links=self._health.link_faults,
+            heard=self._health.heard,
+            running=self._health.links.matrix.alive,
             resources=self._resources.groups.views(now_ms),
             suspended=self._resources.suspended.views(now_ms),
             witness_problem=quorum.witness_problem,

@@ -8,6 +8,7 @@ from clussvc.health.model import NO_HISTORY, Health, History, Problem, Situation
 from clussvc.health.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
 from clussvc.health.replication import replications
 from clussvc.health.sources import find_problems
+from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
@@ -15,7 +16,7 @@ from clussvc.model.states import NodeState, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.resources.alternatives import is_idle
 
-_IN_PROGRESS = ("group-starting", "group-moving", "group-waiting")
+_IN_PROGRESS = ("group-starting", "group-moving", "group-waiting", "owner-inactive")
 
 
 class Assessment:
@@ -36,6 +37,7 @@ class Assessment:
         self.situation = Situation(config=config, view=view, now_ms=now_ms, history=history)
         self.problems = find_problems(self.situation)
         self.replications = replications(config, figures if self.is_current else NO_FIGURES)
+        self._badly_linked = {node for cut in find_cuts(config.nodes, view.links) for node in cut.suspects}
         self._by_group: dict[str, list[Problem]] = {}
         for problem in self.problems:
             self._by_group.setdefault(problem.group, []).append(problem)
@@ -114,7 +116,8 @@ class Assessment:
             return Health.DEGRADED if node.joining or was_stopped(node) else Health.FAILED
         if node.id in unreachable_nodes(self.config, self.view):
             return Health.UNKNOWN
-        return worst(each.health for each in self._by_group.get("", ()) if each.node == node.name)
+        own = [each.health for each in self._by_group.get("", ()) if each.node == node.name]
+        return worst([*own, Health.DEGRADED if node.id in self._badly_linked else Health.OK])
 
     @property
     def headline(self) -> str:

@@ -13,6 +13,7 @@ from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.suspended import describe_suspension
 from clussvc.health.constraint_problems import waiting_problem
+from clussvc.health.link_problems import link_obstacle
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command
 from clussvc.health.observed import has_ignored_failure, is_current, silent_since_ms
 from clussvc.health.replication import stale_replicas
@@ -165,6 +166,15 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
         cause = f"its owner {owner} is unreachable"
         problem = partial(problem, since_ms=silent_since_ms(situation.view, group.owned, situation.now_ms))
         return problem(code="owner-unreachable", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=step)
+    if group.owned in situation.view.peers and situation.view.peers[group.owned].released:
+        links, repair = link_obstacle(config, situation.view, group.owned) or ("", "")
+        return problem(
+            code="owner-inactive",
+            health=Health.UNKNOWN,
+            summary=f"{name} is not running on {owner}",
+            cause=f"{owner} is not a member at present, and has suspended or stopped its groups{links and '; '}{links}",
+            next_step=f"{repair} {name} runs again when {owner} rejoins or is declared down.".lstrip(),
+        )
     if group.owned is None and (blocked := _why_no_owner(situation, group, resources)) is not None:
         summary, (cause, step) = f"{name} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)

@@ -1,30 +1,117 @@
-"""Problems of the links between nodes."""
+"""Problems of the links between nodes, and what they mean for the nodes and the quorum."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
+from itertools import permutations
+from typing import Final
 
 from clussvc.health.model import Health, Problem, Situation
-from clussvc.membership.links.description import describe_faults
+from clussvc.membership.links.description import EXCLUDED, Cut, Traffic, describe_cuts, find_cuts, node_names
+from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
-from clussvc.model.view import LinkFault
+from clussvc.model.view import Channel, LiveView
+
+OK: Final = "ok"
+FAILED: Final = "failed"
+UNKNOWN: Final = "unknown"
 
 
 def link_problems(situation: Situation) -> Iterator[Problem]:
-    """Report each pair of running nodes that lacks round trips on a channel."""
-    config = situation.config
-    by_pair: dict[tuple[NodeId, ...], list[LinkFault]] = {}
-    for fault in situation.view.links:
-        by_pair.setdefault(tuple(sorted((fault.sender, fault.receiver))), []).append(fault)
-    for pair, faults in sorted(by_pair.items()):
-        one, other = map(config.node_name, pair)
+    """Report the failing links between running nodes. Links of one node that fail alike share a record."""
+    nodes, view = situation.config.nodes, situation.view
+    for cut in find_cuts(nodes, view.links):
+        cause = cut.cause(nodes)
+        if view.node in cut.suspects and not view.heard.issuperset(cut.ends):
+            cause += f"; {nodes[view.node].name} cannot see whether the other direction works"
         yield Problem(
             code="link-failed",
             health=Health.DEGRADED,
             kind="link",
-            object=f"{one} - {other}",
-            summary=f"the link between {one} and {other} has failed",
-            cause=describe_faults(config, faults),
-            since_ms=situation.now_ms - max(fault.duration_ms for fault in faults),
-            next_step=f"Both nodes are running. Check the firewalls, routes and MTU of {one} and {other}.",
+            object=" - ".join(nodes[node].name for node in cut.suspects),
+            node=nodes[cut.node].name if cut.peers[1:] else "",
+            summary=_summary(situation, cut),
+            cause=cause,
+            since_ms=situation.now_ms - max(fault.duration_ms for fault in cut.faults),
+            next_step=cut.remedy(nodes),
         )
+
+
+def _summary(situation: Situation, cut: Cut) -> str:
+    names = node_names(situation.config.nodes, cut.suspects)
+    if not cut.peers[1:]:
+        return f"the link between {names} has failed"
+    if not situation.view.running.issubset(cut.ends):
+        return f"{len(cut.peers)} links of {names} have failed"
+    if cut.traffic is Traffic.TCP or cut.inbound == cut.outbound:
+        return f"the links of {names} have failed"
+    what = "nothing" if cut.traffic is Traffic.ALL else "no heartbeats"
+    if cut.inbound:
+        return f"{names} receives {what} from the other nodes"
+    return f"the other nodes receive {what} from {names}"
+
+
+def link_obstacle(config: Config, view: LiveView, node: NodeId) -> tuple[str, str] | None:
+    """Return the cause and the remedy if links of this node fail."""
+    nodes = config.nodes
+    if cuts := find_cuts(nodes, (fault for fault in view.links if node in fault.link)):
+        return describe_cuts(nodes, cuts), cuts[0].remedy(nodes)
+    unheard = [key for key, peer in view.peers.items() if peer.tcp_only and key in nodes and node in (key, view.node)]
+    if not unheard or view.node not in nodes:
+        return None
+    names, here = node_names(nodes, unheard), nodes[view.node]
+    return (
+        f"heartbeats from {names} do not reach {here.name} (UDP port {here.port}), although TCP is connected",
+        f"Run 'cluster status' on {names}, where the service may hang or wait for a new Raft log. "
+        f"Otherwise allow UDP port {here.port} in the firewalls, in both directions.",
+    )
+
+
+def is_excluded(node: Node, view: LiveView) -> bool:
+    """Return whether a node is running, but is kept out of the cluster because of its links."""
+    if node.up or node.joining or node.id not in view.running or node.id in view.disks.faults:
+        return False
+    return node.down_because.startswith(EXCLUDED) or any(node.id in fault.link for fault in view.links)
+
+
+def indispensable_nodes(config: Config, view: LiveView) -> dict[NodeId, str]:
+    """Return the members whose failure would end the quorum only because links fail, each with a sentence."""
+    if not view.links or config.quorum.on_disk:
+        return {}
+    voters = {node for node in config.voters if config.nodes[node].up}
+    linked = {node: set(voters) for node in sorted(voters)}
+    for fault in view.links:
+        if fault.link <= voters:
+            linked[fault.sender].discard(fault.receiver)
+            linked[fault.receiver].discard(fault.sender)
+
+    def is_quorum(nodes: Set[NodeId]) -> bool:
+        return 2 * len(nodes) + config.witness_open > len(config.voters)
+
+    return {
+        lost: f"If {config.node_name(lost)} fails, the failed links leave the other nodes without quorum."
+        for lost in linked
+        if is_quorum(voters - {lost}) and not any(is_quorum(linked[node] - {lost}) for node in voters - {lost})
+    }
+
+
+def link_rows(config: Config, view: LiveView) -> list[dict[str, str]]:
+    """Return the state of both channels for each direction that is not known to work."""
+    failed = {(fault.channel, fault.sender, fault.receiver) for fault in view.links}
+
+    def state(channel: Channel, sender: NodeId, receiver: NodeId) -> str:
+        if (channel, sender, receiver) in failed:
+            return FAILED
+        # Only one end observes a channel. The other end passes that on if it hears the first.
+        observer, other = (receiver, sender) if channel is Channel.HEARTBEATS else (sender, receiver)
+        if observer == view.node and other in view.peers and view.peers[other].tcp_only:
+            return FAILED if channel is Channel.HEARTBEATS else OK
+        relayed = other != view.node and other in view.heard and (Channel.HEARTBEATS, observer, other) not in failed
+        return OK if {sender, receiver} <= view.running and (observer in view.heard or relayed) else UNKNOWN
+
+    rows = []
+    for sender, receiver in permutations(sorted(config.nodes), 2):
+        states = {channel.value: state(channel, sender, receiver) for channel in Channel}
+        if set(states.values()) != {OK}:
+            rows.append({"from": config.node_name(sender), "to": config.node_name(receiver), **states})
+    return rows

@@ -48,7 +48,7 @@ class Problem:
     health: Health
     """The effect on its group, or on the cluster if it has no group."""
     kind: str
-    """The kind of ``object``: cluster, node, group, resource or network."""
+    """The kind of ``object``: cluster, node, group, resource, network or link."""
     object: str
     cause: str
     """The root cause as a clause, without a full stop."""
@@ -73,7 +73,8 @@ class Problem:
     @property
     def sentence(self) -> str:
         """The summary and the cause."""
-        return f"{self.summary}: {self.cause.rstrip('.')}."
+        summary = f"T{self.summary[1:]}" if self.summary.startswith("the ") else self.summary
+        return f"{summary}: {self.cause.rstrip('.')}."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,10 +6,13 @@ from collections.abc import Iterator
 from functools import partial
 
 from clussvc.health.disk_problems import waits_for_disks
+from clussvc.health.link_problems import is_excluded, link_obstacle
 from clussvc.health.model import Health, Problem, Situation, command
 from clussvc.health.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.health.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
+from clussvc.membership.links.description import EXCLUDED
+from clussvc.membership.links.working_set import PROBATION_MS_MAX
 from clussvc.model.config import Node
 from clussvc.model.maintenance_mode import maintenance_target
 from clussvc.model.missing_votes import joined
@@ -37,40 +40,56 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
         )
     if is_current(view):
         yield from _expiring_quorum(situation)
-        return
+    else:
+        yield _not_current(situation)
+
+
+def _not_current(situation: Situation) -> Problem:
+    config, view = situation.config, situation.view
+    links, repair = link_obstacle(config, view, view.node) or ("", "")
     name = config.node_name(view.node)
     since_ms = 0 if view.outage_ms is None else situation.now_ms - view.outage_ms
     problem = partial(Problem, kind="cluster", object=config.name, node=name, since_ms=since_ms)
+    repair = repair and f"{repair} {name} then rejoins by itself."
     if view.holds_quorum:
-        yield problem(
+        return problem(
             code="not-a-member",
             health=Health.UNKNOWN,
             summary=f"{name} is not a member of the cluster at present",
             cause=masked_text(view.note)
             or f"it is {'joining' if view.phase is NodePhase.ASKING else view.phase.value}",
-            next_step="Wait until it has joined, or check on another node.",
+            next_step=repair or "Wait until it has joined, or check on another node.",
         )
-        return
     limit_ms = config.timing.lease_ms
     silent = [key for key, peer in view.peers.items() if peer.silent_ms is None or peer.silent_ms > limit_ms]
+    silent = [key for key in silent if not links or not (key in view.running or view.peers[key].tcp_only)]
     missing = [config.nodes[key] for key in sorted(silent) if key in config.nodes]
     device = view.disk_problem or view.witness_problem
+    peer = lost_peer(config, view)
     has_advice = peer is not None and (bool(view.tie) or not was_stopped(peer))
     step = survivor_advice(config, view, peer) if has_advice and peer else _restore_quorum(missing)
     tie = view.witness_tie
-    yield problem(
+    step = tie.remedy if tie else step
+    hears_nobody = not links and view.running == {view.node} and not all(map(was_stopped, missing))
+    if repair and not view.tie:
+        step = f"{repair} {step}" if missing or (tie and device) else repair
+    elif hears_nobody and not view.tie:
+        step = f"If another node is running, incoming traffic may be blocked on {name}. {step}"
+    return problem(
         code="no-quorum",
         health=Health.FAILED,
         summary=f"{name} has no quorum and runs no groups",
         cause="; ".join(
             [
                 tie.cause if tie else f"it has {view.votes_held} of {view.votes_needed} required votes",
+                *([links] if links else []),
                 *_describe_missing(situation, missing),
+                *(["it receives nothing from any node"] if hears_nobody else []),
                 *([masked_text(device)] if device else []),
                 *([masked_text(tie_cause(view))] if view.tie else []),
             ]
         ),
-        next_step=tie.remedy if tie else step,
+        next_step=step,
     )
 
 
@@ -140,12 +159,15 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
         if not node.up:
             yield _down(situation, node)
         elif node.id in unreachable:
+            links, repair = link_obstacle(config, view, node.id) or ("", "")
             yield problem(
                 code="fencing-failed" if node.fence_failure else "node-unreachable",
                 summary=f"{name} {'could not be fenced' if node.fence_failure else 'is unreachable'}",
-                cause=node.fence_failure or "it sends no heartbeats, and has not been declared down yet",
+                cause=node.fence_failure or links or "it sends no heartbeats, and has not been declared down yet",
                 since_ms=silent_since_ms(view, node.id, situation.now_ms),
-                next_step=("" if node.fence_failure else waits_for_disks(situation))
+                next_step=(
+                    "" if node.fence_failure else repair * (node.id in view.running) or waits_for_disks(situation)
+                )
                 or f"If it stays so, power it off, then run: {command('node', name, '/confirmdown')}",
             )
         elif peer is not None and peer.problem and node.id not in view.disks.faults:
@@ -183,12 +205,20 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
 
 def _down(situation: Situation, node: Node) -> Problem:
     name, start, since_ms = node.name, "Start the service on it: systemctl start clussvc", node.down_ms
+    links, repair = link_obstacle(situation.config, situation.view, node.id) or ("", "")
     if node.joining:
         code, summary, cause = "node-joining", "is joining", "it is not a member yet"
         step = f"Check that its firewall allows UDP and TCP port {node.port}. {start}"
     elif situation.config.quarantined(node, situation.now_ms):
         code, summary = "node-quarantined", f"is quarantined until {format_time(node.quarantined_until_ms)}"
         cause, step = "it failed too often", f"Fix the cause, then run: {command('node', name, '/clearquarantine')}"
+    elif is_excluded(node, situation.view):
+        code, summary = "node-excluded", "is running, but is excluded from the cluster"
+        cause = links or f"at the time, {node.down_because.removeprefix(EXCLUDED)}"
+        step = f"It rejoins by itself once its links have worked for up to {PROBATION_MS_MAX // 1000} s."
+        step = f"Repair its links. {step}" if links else step
+    elif links:
+        code, summary, cause, step = "node-down", "is down", links, repair
     elif was_stopped(node):
         code, summary, cause, step = "node-stopped", "is down", "its service was stopped cleanly", start
     else:

@@ -64,10 +64,19 @@ def unreachable_nodes(config: Config, view: LiveView) -> set[NodeId]:
     # Without a working coordinator, no node is declared down however long it is silent.
     coordinator = view.peers.get(view.coordinator) if view.coordinator is not None else None
     decides = view.coordinator == view.node or not (coordinator is None or coordinator.problem or coordinator.released)
+    cut_off = {node for fault in view.links if view.coordinator in fault.link for node in fault.link}
+    decides = decides and (view.coordinator == view.node or view.node not in cut_off)
     for key, peer in view.peers.items():
         if key not in config.nodes or not config.nodes[key].up:
             continue
-        if peer.silent_ms is None:
+        if (
+            decides
+            and view.coordinator != view.node
+            and view.coordinator in view.heard
+            and key in view.running - cut_off
+        ):
+            silent = False  # The coordinator hears it.
+        elif peer.silent_ms is None:
             silent = view.coordinator == view.node
         else:
             silent = (config.fencing_required or not decides) and peer.silent_ms > config.timing.down_after_ms()

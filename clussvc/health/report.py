@@ -16,6 +16,7 @@ from clussvc.health.assessment import Assessment
 from clussvc.health.constraint_report import capacity_rows, constraint_report
 from clussvc.health.databases import database_report
 from clussvc.health.group_problems import is_serving
+from clussvc.health.link_problems import is_excluded, link_rows
 from clussvc.health.model import RESTART_PENDING, Health, Problem, worst
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
@@ -56,6 +57,7 @@ def cluster_report(found: Assessment, *, lines_max: int, matching: str, tolerate
             "tolerates_node_failure": tolerates_node_failure,
         },
         "nodes": [_node_row(found, config.nodes[key], owned[key], usage) for key in sorted(config.nodes)],
+        "links": link_rows(config, view),
         "groups": [group_row(found, each) for each in shown[:lines_max]],
         "group_count": len(shown),
         "counts": {each.value: counts[each] for each in Health},
@@ -87,6 +89,7 @@ def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> Plain
         "name": node.name,
         "state": found.node_state(node).value,
         "health": found.node_health(node).value,
+        "excluded": found.is_current and is_excluded(node, found.view),
         "addresses": list(node.addresses),
         "site": displayed_site(found.config, node),
         "groups": groups if found.is_current else 0,

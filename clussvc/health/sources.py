@@ -20,8 +20,8 @@ from clussvc.health.model import Problem, Situation, Source
 SOURCES: Final[tuple[Source, ...]] = (
     node_problems.quorum_problems,
     disk_problems.disk_problems,
-    node_problems.node_problems,
     link_problems.link_problems,
+    node_problems.node_problems,
     fencing_problems.fencing_problems,
     group_problems.availability_problems,
     group_problems.suspension_problems,

@@ -6,12 +6,16 @@ from collections.abc import Callable
 
 from clussvc.groups.reporting.resilience import Resilience
 from clussvc.health.assessment import Assessment
+from clussvc.health.link_problems import indispensable_nodes
 from clussvc.health.model import Health
 from clussvc.health.observed import unreachable_nodes
 
 
-def tolerance_obstacle(found: Assessment) -> Resilience | None:
-    """Return why the cluster cannot be said to tolerate a node failure now, or None if the analysis applies."""
+def tolerance_obstacle(found: Assessment, *, links: bool = True) -> Resilience | None:
+    """Return why the cluster cannot be said to tolerate a node failure now, or None if the analysis applies.
+
+    ``links`` is whether to include the single nodes that failed links make indispensable.
+    """
     if not found.is_current:
         return Resilience(safe=False, because=(found.headline,))
     because = [
@@ -19,6 +23,7 @@ def tolerance_obstacle(found: Assessment) -> Resilience | None:
     ]
     failed = dict.fromkeys(each.group for each in found.problems if each.health is Health.FAILED and each.group)
     because += (f"{name} has already failed." for name in list(failed)[:10])
+    because += indispensable_nodes(found.config, found.view).values() if links else ()
     return Resilience(safe=False, because=tuple(because)) if because else None
 
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 from typing import Final
 
 from clussvc.health.assessment import Assessment
+from clussvc.health.link_problems import indispensable_nodes
 from clussvc.health.model import Health
 from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
 
@@ -14,16 +15,21 @@ _CHECKED_LIVE: Final = frozenset(
     | {"disk-space", "disk-paths"}
 )
 """Problems that validation finds with checks of its own."""
-_NODE_IS_DOWN: Final = frozenset({"node-down", "node-stopped", "node-quarantined", "node-joining"})
+_NODE_IS_DOWN: Final = frozenset({"node-down", "node-stopped", "node-quarantined", "node-joining", "node-excluded"})
 
 
 def with_problems(found: Assessment, findings: list[Finding], groups: Collection[str] = ()) -> list[Finding]:
     """Add the problems of the named groups, or of the whole cluster. A node where something fails has not passed."""
     problems = [each for each in found.problems if not groups or each.group in groups or each.kind == "cluster"]
     failing = {f"{each.node} passed all checks." for each in problems if each.code == "resource-failed"}
+    if found.view.links:
+        findings = [each for each in findings if (each.level, each.area) != (PASS, "networks")]
+    if not groups and (needed := indispensable_nodes(found.config, found.view)):
+        findings = [each for each in findings if (each.level, each.area) != (PASS, "configuration")]
+        findings += (Finding(WARNING, "configuration", text, "Repair the links.") for text in needed.values())
     added = (
         Finding(
-            FAIL if each.health is Health.FAILED or each.code in _NODE_IS_DOWN else WARNING,
+            FAIL if each.health is Health.FAILED or each.code in _NODE_IS_DOWN or each.kind == "link" else WARNING,
             "health",
             each.sentence,
             each.next_step,

@@ -8,6 +8,7 @@ from itertools import pairwise
 from typing import Final
 
 from clussvc.insight.findings import FAIL, WARNING, Finding
+from clussvc.membership.links.description import RECOVERED
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, UNCLEAN_STOPS
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
@@ -26,7 +27,7 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
         "Run 'cluster validate-timing' on it, and check its network.",
     ),
     "node.stalled": (2, "stalls repeatedly", "Find out what pauses it, or use a setting that the message names."),
-    "node.trouble": (1, "was reachable but could not act", "Fix the reported problem."),
+    "node.trouble": (1, "had a fault while it was running", "Fix the reported problem."),
     "node.fencing-failed": (1, "could not be fenced", "Test its fence devices: cluster fence NAME /test"),
     "network.contact-lost": (6, "is flapping", "Check for a bad cable or port, or an overloaded switch."),
     "group.failover_wanted": (
@@ -79,7 +80,10 @@ def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Itera
         )
     for line in (each for each in lines if "cursor" not in each.fields and "asked to stop" not in each.message):
         occurrences[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
-    for (name, subject), times in occurrences.items():
+    for (name, subject), events in occurrences.items():
+        times = [event for event in events if not event[2].startswith(RECOVERED)]
+        if not times:
+            continue
         threshold, symptom, remedy = KNOWN_PATTERNS.get(name, (0, "", ""))
         nodes, (last_ms, node, words) = {node for _, node, _ in times}, max(times)
         if name == "group.failover_wanted" and len(nodes) == 1:

@@ -1,35 +1,33 @@
-"""Link diagnosis: describes what is wrong with a node or between two nodes, and the remedy.
+"""Diagnosis of nodes that look half alive, where the link matrix (:mod:`clussvc.membership.links`) has no answer.
 
-Nodes communicate in two ways on the same port number: heartbeats use UDP, and the replicated log and everything else
-use TCP with certificates. A firewall, a bad certificate or a full disk breaks only one function, so the node looks half
-alive. Each node sees part of the picture: whose heartbeats arrive, who acknowledges its own, which connections work,
-and what each peer reports about itself. :func:`diagnose_peer` turns that into a sentence. A node that is simply powered
-off is not reported.
+That is a node that reports a fault of its own, and one that no node hears although it has a TCP connection or refuses
+one because of its keys. A node that is simply powered off is not reported.
 
 :func:`unhealthy_nodes` gives the planner the nodes that are up but must not be assigned groups.
-
-The diagnosis also covers an asymmetric partition, in which packets pass in only one direction.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
+from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.membership.links.description import NodeLabel, describe_cuts, find_cuts
 from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
 from clussvc.model.states import HealthFault
+from clussvc.model.view import LinkFault
 
-NO_HEARTBEAT_MS = 7_000
-"""How long a peer's heartbeats must be missing before that is reported. This is longer than TCP takes to notice that a
-peer has lost power.
+NO_HEARTBEAT_MS = 5_000
+"""How long a connected peer's heartbeats must be missing. Together with SHOW_AFTER_MS, this is longer than TCP takes to
+notice that a peer has lost power.
 """
 
-RECENT_HEARTBEATS = 4
-"""A peer counts as sending heartbeats while fewer than this many are missing."""
+TCP_ONLY = "no heartbeats"
+_LINK_SYMPTOMS = (TCP_ONLY, HealthFault.DEAF.value, HealthFault.MUTE.value)
+"""The kinds of problem that a failed link of the node explains better."""
 
 CHECK_INTERVAL_MS = 1_000
 SHOW_AFTER_MS = 2_000
@@ -46,14 +44,6 @@ the index comes from heartbeats.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NodeLabel:
-    """The name and port of a node, for messages."""
-
-    name: str
-    port: int
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class LinkProblem:
     """A problem with a node, described in a sentence without a final period."""
 
@@ -65,19 +55,13 @@ class LinkProblem:
 def diagnose_peer(
     peer: NodeId,
     label: NodeLabel,
-    me: NodeId,
     my_name: str,
     table: HeartbeatTable,
     probe: NodeProbeResult,
     timing: Timing,
     now_ms: int,
-    *,
-    lost_log: bool = False,
 ) -> LinkProblem | None:
-    """Return what makes a peer unhealthy or unreachable, as this node sees it.
-
-    ``lost_log`` is whether this node waits for a new Raft log. It then sends no heartbeats, so no peer receives any.
-    """
+    """Return what makes a peer unhealthy or unreachable, as this node sees it."""
     heartbeat, silent_ms = table.last(peer), table.silent_ms(peer, now_ms)
     fault = heartbeat.fault if heartbeat is not None else HealthFault.NONE
     reason = probe.unreachable.get(peer)
@@ -90,27 +74,16 @@ def diagnose_peer(
             )
         if reason is not None:
             return _key_mismatch(label.name, my_name, reason)
-        if table.unheard_ms(peer, now_ms) < max(NO_HEARTBEAT_MS, 2 * timing.lease_ms):
+        if table.unheard_ms(peer, now_ms) < max(NO_HEARTBEAT_MS, timing.lease_ms):
             return None
         return LinkProblem(
-            kind="no heartbeats",
+            kind=TCP_ONLY,
             text=f"{label.name} is reachable on TCP port {label.port}, but its heartbeats (UDP port {label.port}) "
             f"do not arrive at {my_name}. Run 'cluster /status' on {label.name} to see whether its service hangs or is "
             "waiting for a new Raft log; otherwise open that port in the firewalls between them",
         )
     if fault is not HealthFault.NONE:
         return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, reason))
-    if silent_ms > RECENT_HEARTBEATS * timing.heartbeat_interval_ms:
-        return None  # A pause within a long lease also stops TCP, which is then no fault of its own.
-    if reason is not None:
-        text = f"{label.name} sends heartbeats, but its TCP connection fails: {reason}"
-        return LinkProblem(kind="no connection", text=text)
-    if not lost_log and not _receives_from(heartbeat, me, timing):
-        return LinkProblem(
-            kind="receives no heartbeats",
-            text=f"{label.name} sends heartbeats, but receives none (UDP port {label.port}) from {my_name}: open "
-            "that port in the firewalls between them",
-        )
     return None
 
 
@@ -137,12 +110,6 @@ def _describe_fault(name: str, fault: HealthFault, reason: str | None) -> str:
     """Describe a fault, with the connection error that this node sees if it is relevant."""
     suffix = f" ({reason})" if reason is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
     return f"{name} is unhealthy: {fault.value}{suffix}"
-
-
-def _receives_from(heartbeat: Heartbeat, node: NodeId, timing: Timing) -> bool:
-    """Return whether the sender has recently received heartbeats from ``node``, allowing time after a start."""
-    timeout_ms = max(NO_HEARTBEAT_MS // 2, 2 * timing.lease_ms)
-    return all(each.node != node or each.silent_ms <= timeout_ms for each in heartbeat.reports)
 
 
 def diagnose_self(
@@ -174,6 +141,9 @@ class LinkDiagnosis:
     def __init__(self) -> None:
         self.problems: Mapping[NodeId, str] = {}
         """The current problems, by node."""
+        self.tcp_only: frozenset[NodeId] = frozenset()
+        """The peers that are connected, but that no node hears."""
+        self._own_links = ""
         self._next_ms = 0
         self._from_ms: dict[tuple[NodeId, str], int] = {}
         """When each problem began."""
@@ -193,19 +163,22 @@ class LinkDiagnosis:
         probe: NodeProbeResult,
         timing: Timing,
         now_ms: int,
-        *,
-        lost_log: bool = False,
+        links: Sequence[LinkFault] = (),
     ) -> None:
         """Re-evaluate all ``nodes``, which include this one (``me``). ``own`` is the result of diagnose_self."""
         self._next_ms = now_ms + CHECK_INTERVAL_MS
         found = {me: own} if own else {}
         for peer, label in nodes.items():
             if peer != me:
-                problem = diagnose_peer(
-                    peer, label, me, nodes[me].name, table, probe, timing, now_ms, lost_log=lost_log
-                )
+                problem = diagnose_peer(peer, label, nodes[me].name, table, probe, timing, now_ms)
                 found |= {peer: problem} if problem else {}
-        present = {(node, problem.kind): problem for node, problem in found.items()}
+        ends = {node for fault in links for node in fault.link}
+        self._own_links = describe_cuts(nodes, find_cuts(nodes, (fault for fault in links if me in fault.link)))
+        present = {
+            (node, problem.kind): problem
+            for node, problem in found.items()
+            if node not in ends or problem.kind not in _LINK_SYMPTOMS
+        }
         self._from_ms = {each: self._from_ms.get(each, now_ms) for each in present}
         self._reported = {
             each: now_ms if each in present else at_ms
@@ -215,6 +188,7 @@ class LinkDiagnosis:
         # Brief problems are normal while a node starts or a connection is re-established.
         lasting = {each: problem for each, problem in present.items() if now_ms - self._from_ms[each] >= SHOW_AFTER_MS}
         self.problems = {node: problem.text for (node, _), problem in lasting.items()}
+        self.tcp_only = frozenset(node for node, kind in lasting if kind == TCP_ONLY)
 
     def take_unreported(self, now_ms: int) -> dict[NodeId, str]:
         """Return the lasting problems that have not been reported yet, and mark them as reported."""
@@ -227,6 +201,7 @@ class LinkDiagnosis:
         """Summarize the problems in one sentence, for the status of a node that is not a member."""
         first = list(self.problems.values())[:SUMMARY_MAX]
         more = len(self.problems) - len(first)
+        first += [self._own_links] if self._own_links else []
         return "; ".join([*first, *([f"and {more} more with problems"] if more else [])])
 
 

@@ -15,6 +15,7 @@ from clussvc.global_update.updates import ClearQuarantine, NodeDown, NodeSettled
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.membership.links.description import EXCLUDED
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
@@ -65,7 +66,7 @@ def declare_down(
             continue
         because = _down_reason(config, table, member, failure_quorum, now_ms)
         if excluded and member.id in excluded and (because or has_released(table, member)):
-            because = f"it was excluded, because {excluded[member.id]}"
+            because = EXCLUDED + excluded[member.id]
         if because:
             found.append(
                 NodeDown(

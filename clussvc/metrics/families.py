@@ -17,6 +17,7 @@ from clussvc import __version__
 from clussvc.groups.reporting.status import GroupSummary, group_summary
 from clussvc.groups.reporting.suspended import suspension_of
 from clussvc.health.assessment import Assessment
+from clussvc.health.link_problems import FAILED, indispensable_nodes, link_rows
 from clussvc.health.observed import node_state
 from clussvc.health.tolerance import tolerance_obstacle
 from clussvc.membership.connectivity import interface_states
@@ -34,7 +35,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.sites import site_of
 from clussvc.model.states import GroupState, InterfaceState, NodeState, ResourceState
-from clussvc.model.view import LiveView
+from clussvc.model.view import Channel, LiveView
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -114,8 +115,16 @@ def _nodes(data: MetricsInput) -> Iterator[Metric]:
     yield build.gauge("heartbeat_silence_seconds", "Time since the last heartbeat from another node.", "node", silence)
     leases = [(name, peer.lease_ms / 1000) for name, peer in peers]
     yield build.gauge("lease_seconds", "Time left on the lease from another node.", "node", leases)
-    sound = can_act(view) and tolerance_obstacle(data.assessment) is None
-    bearable = [(node.name, sound and not data.losses.get(node.id, ())) for node in nodes]
+    links = [
+        (row["from"], row["to"], channel.value, 1)
+        for row in link_rows(config, view)
+        for channel in Channel
+        if row[channel.value] == FAILED
+    ]
+    yield build.gauge("link_failed", "1 for each channel that fails between two nodes.", "from to channel", links)
+    sound = can_act(view) and tolerance_obstacle(data.assessment, links=False) is None
+    needed = indispensable_nodes(config, view)
+    bearable = [(node.name, sound and node.id not in needed and not data.losses.get(node.id, ())) for node in nodes]
     text = "Whether everything would be online again if the node failed now."
     yield build.gauge("node_loss_bearable", text, "node", bearable)
     unfenced = [(node.name, bool(node.fence_failure)) for node in nodes]

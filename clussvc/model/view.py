@@ -31,6 +31,8 @@ class PeerView:
     """Whether it has released its groups, but may still be terminating their resources."""
     missing: bool = False
     """Whether it has been silent for longer than a failover should take, here and at every node that this one hears."""
+    tcp_only: bool = False
+    """Whether no node hears it although its TCP connection lasts. UDP may be blocked, or its service may hang."""
 
 
 @unique
@@ -53,6 +55,11 @@ class LinkFault:
     duration_ms: int
     detail: str = ""
     """The last error of a connection from this node."""
+
+    @property
+    def link(self) -> frozenset[NodeId]:
+        """Both ends."""
+        return frozenset((self.sender, self.receiver))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -116,6 +123,10 @@ class LiveView:
     peers: Mapping[NodeId, PeerView] = field(default_factory=dict)
     links: tuple[LinkFault, ...] = ()
     """The lasting faults of all links that have an end which this node hears."""
+    heard: frozenset[NodeId] = frozenset()
+    """This node and the peers whose heartbeats it receives."""
+    running: frozenset[NodeId] = frozenset()
+    """Those nodes, and the nodes that they hear."""
     resources: Mapping[ResourceId, LocalResourceView] = field(default_factory=dict)
     suspended: Mapping[GroupId, SuspensionView] = field(default_factory=dict)
     witness_problem: str | None = None

@@ -80,10 +80,16 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
 
 
 def _node_table(nodes: Sequence[Data], paint: Paint, columns: int | None) -> list[str]:
-    rows = [(one["name"], one["health"], one["state"], one["groups"], tables.text(one["addresses"])) for one in nodes]
+    rows = [
+        (one["name"], one["health"], _node_state(one), one["groups"], tables.text(one["addresses"])) for one in nodes
+    ]
     header = ("NODE", "HEALTH", "STATE", "GROUPS", "ADDRESSES")
     with_sites = _with_column(header, rows, "SITE", [one.get("site", "") for one in nodes])
     return terminal.table(*_with_column(*with_sites, "USED", [_used(one) for one in nodes]), paint, columns)
+
+
+def _node_state(node: Data) -> str:
+    return "Excluded" if node.get("excluded") else str(node["state"])
 
 
 def _used(node: Data) -> str:
@@ -101,7 +107,7 @@ def _with_column(
 
 
 def _node_summary(nodes: Sequence[Data], columns: int | None) -> str:
-    counts = ", ".join(f"{count} {state}" for state, count in Counter(one["state"] for one in nodes).items())
+    counts = ", ".join(f"{count} {state}" for state, count in Counter(map(_node_state, nodes)).items())
     unwell = ", ".join(cell(one["name"]) for one in nodes if one["health"] != "ok")
     return shortened(f"Nodes: {counts}" + (f"; not ok: {unwell}" if unwell else ""), columns)
 

@@ -110,6 +110,7 @@ class FakeAccess:
         self.packages: list[TypeDeclaration] = []
         """The third-party types that are installed on this node."""
         self.witnesses: list[tuple[str, str]] = []
+        self.links = ()
         self.quorum = True
         self.failing: set[str] = set()
         self.occupied: set[str] = set()
@@ -210,6 +211,7 @@ class FakeAccess:
         others = {
             NodeId(number): PeerView(silent_ms=5_000 if number in self._off else 20, lease_ms=480) for number in (2, 3)
         }
+        running = frozenset(NodeId(number) for number in (1, 2, 3) if number not in self._off)
         return LiveView(
             node=NodeId(1),
             phase=NodePhase.MEMBER if self.quorum else NodePhase.RELEASING,
@@ -221,6 +223,9 @@ class FakeAccess:
             coordinator=NodeId(1) if self.quorum else None,
             index=self._index,
             peers=others,
+            links=self.links,
+            heard=running,
+            running=running,
             note="" if self.quorum else "NODE2 and NODE3 are not heard",
         )
 

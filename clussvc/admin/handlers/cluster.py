@@ -495,5 +495,5 @@ class ClusterHandler(Handler):
 
 
 def _may_differ_from_log(view: LiveView) -> bool:
-    """Return whether a suspension may have begun or ended without a new log entry."""
-    return bool(view.suspended) or view.phase is not NodePhase.MEMBER
+    """Return whether a suspension or a link fault may have begun or ended without a new log entry."""
+    return bool(view.suspended or view.links) or view.phase is not NodePhase.MEMBER

@@ -23,6 +23,7 @@ from clussvc.admin.views.health import assess, assess_with_history, recent_toler
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.groups.reporting.suspended import suspension_sentence
+from clussvc.health.link_problems import indispensable_nodes, link_obstacle
 from clussvc.health.model import command
 from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.health.report import cluster_report
@@ -98,9 +99,15 @@ class InsightHandler(Handler):
             parts = [("", self._shutdown_sentences(target)), ("History:", history)]
         else:
             parts = [("", list(self._explain_node_or_network(target, about, at_ms)))]
+        if isinstance(target, Node) and not (about or at_ms):
+            parts = [*parts[:1], *self._links(target), *parts[1:]]
         result = {"kind": tag_of(type(target)).lower() if target else "cluster", "parts": parts}
         notes = list(self._namesakes(name, str(result["kind"]))) if target and not kind else []
         return {**result, "notes": notes} if notes else result
+
+    def _links(self, node: Node) -> Sections:
+        obstacle = link_obstacle(self.config, self.access.view(), node.id)
+        return [("Links:", [f"At present, {obstacle[0]}.", obstacle[1]])] if obstacle else []
 
     def _namesakes(self, name: str, chosen: str) -> Iterator[str]:
         """Point out the objects of other kinds that have the same name."""
@@ -140,6 +147,8 @@ class InsightHandler(Handler):
                 for each in others
             )
             return [present.unsafe_shutdown(node), *reasons]
+        if reason := indispensable_nodes(self.config, self.access.view()).get(node.id):
+            return [present.unsafe_shutdown(node), reason]
         stored = quorum_checks.config_with_access(self.access)
         checked = check_others(self.access, stored, node)
         sentences = present.describe_shutdown(checked.config, node, _now_ms(), stored, self._last_move_ms)

@@ -45,7 +45,7 @@ class NodeHandler(Handler):
         return [
             dto.node_of(self.config, node, view)
             | (own if node.id == view.node else {})
-            | {"notes": [*fencing.node_notes(self.config, node, wall_ms), *dto.node_problems(node, view)]}
+            | {"notes": [*fencing.node_notes(self.config, node, wall_ms), *dto.node_problems(self.config, node, view)]}
             | ({"quorum_warnings": ties[node.id]} if ties.get(node.id) else {})
             for node in nodes
         ]

@@ -16,9 +16,11 @@ from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.global_update.undo_marks import undone_change
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
 from clussvc.groups.reporting.suspended import SUSPENDED, SUSPENDED_NUMBER
+from clussvc.health.link_problems import is_excluded
 from clussvc.health.observed import node_state
 from clussvc.health.two_nodes import tie_warnings
 from clussvc.membership.fence_levels import verified_levels
+from clussvc.membership.links.description import find_cuts
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -193,10 +195,14 @@ def node_of(config: Config, node: Node, view: LiveView) -> Plain:
     }
 
 
-def node_problems(node: Node, view: LiveView) -> list[str]:
-    """Return the problem that keeps a node from acting or being reached, as the answering node sees it."""
+def node_problems(config: Config, node: Node, view: LiveView) -> list[str]:
+    """Return what keeps a node from acting or being reached, as the answering node sees it."""
     peer = view.peers.get(node.id)
-    return [peer.problem] if peer is not None and peer.problem else []
+    problems = [peer.problem] if peer is not None and peer.problem else []
+    if is_excluded(node, view):
+        problems.append(f"{node.name} is running, but is excluded until its links work")
+    cuts = [cut for cut in find_cuts(config.nodes, view.links) if node.id in cut.suspects]
+    return [*problems, *(f"A link of {node.name} has failed: {cut.cause(config.nodes)}" for cut in cuts)]
 
 
 def group_of(config: Config, group: Group, resources: Iterable[Resource], status: GroupSummary | None = None) -> Plain:

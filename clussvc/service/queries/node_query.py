@@ -58,6 +58,7 @@ from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.reserved_disks import reports_reservations
 from clussvc.linux.syscalls import boottime_s
 from clussvc.membership.connectivity import reported_interface
+from clussvc.membership.links.description import describe_faults
 from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import MULTIPATH_LEVEL
@@ -68,6 +69,7 @@ from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.states import ResourceState
+from clussvc.model.view import Channel
 from clussvc.ports import ClusterAccess
 from clussvc.resources.alternatives import idle_if_owned
 from clussvc.resources.checkpoints import PATHS_TOPIC
@@ -124,6 +126,10 @@ class NodeQueries:
         if node.id == view.node:
             return {**json.loads(self.answer(build_reply())), "ahead_ms": 0}
         peer = view.peers.get(node.id)
+        faults = [fault for fault in view.links if fault.link == {view.node, node.id}]
+        # Lost heartbeats in either direction may be a cut that TCP has not noticed yet.
+        if any(fault.channel is Channel.HEARTBEATS or fault.sender == view.node for fault in faults):
+            return {"silent": f"it is unreachable: {describe_faults(self._access.config(), faults)}"}
         if peer is None or peer.silent_ms is None or peer.silent_ms > self._access.config().timing.silence_ms():
             if was_stopped(node):
                 return {"silent": "its service is stopped"}

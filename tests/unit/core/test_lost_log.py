@@ -56,4 +56,4 @@ def test_ports_are_diagnosed_again_once_the_log_is_renewed():
 
     note = node.core.view(node.now_ms).note
     assert "Raft log" not in note
-    assert "TCP port" in note and "UDP port" in note
+    assert "heartbeats from n1 to n2 and n3 are lost (UDP port" in note

@@ -19,7 +19,7 @@ from clussvc.membership.link_diagnosis import (
 )
 from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.ids import NodeId
-from clussvc.model.settings import CLOUD, LAN
+from clussvc.model.settings import LAN
 from clussvc.model.states import HealthFault, NodePhase
 from tests.unit.groups.samples import cluster, node
 
@@ -42,13 +42,8 @@ def table(**says: object) -> HeartbeatTable:
 
 
 def diagnosis(known: HeartbeatTable, abilities: NodeProbeResult, now_ms: int) -> str:
-    trouble = diagnose_peer(N2, NODE2, N1, "NODE1", known, abilities, LAN, now_ms)
+    trouble = diagnose_peer(N2, NODE2, "NODE1", known, abilities, LAN, now_ms)
     return trouble.text if trouble is not None else ""
-
-
-def test_a_peer_that_pauses_within_a_long_lease_is_not_blamed_on_a_firewall() -> None:
-    assert diagnose_peer(N2, NODE2, N1, "NODE1", table(), CLOSED, CLOUD, 2_000) is not None
-    assert diagnose_peer(N2, NODE2, N1, "NODE1", table(), CLOSED, CLOUD, 6_000) is None
 
 
 @pytest.mark.parametrize(
@@ -57,7 +52,6 @@ def test_a_peer_that_pauses_within_a_long_lease_is_not_blamed_on_a_firewall() ->
         ({}, HEALTHY, 100, ()),
         # The node is off: no heartbeats and no connection.
         ({}, CLOSED, 60_000, ()),
-        ({}, CLOSED, 100, ("NODE2 sends heartbeats", "TCP port 3343 of 10.0.0.2 does not respond")),
         ({}, HEALTHY, NO_HEARTBEAT_MS - 100, ()),
         (
             {},
@@ -65,13 +59,6 @@ def test_a_peer_that_pauses_within_a_long_lease_is_not_blamed_on_a_firewall() ->
             NO_HEARTBEAT_MS + 100,
             ("NODE2 is reachable on TCP port 3343", "UDP port 3343", "open that port"),
         ),
-        (
-            {"reports": (PeerReport(node=N1, boot=0, seq=0, silent_ms=9_000),)},
-            HEALTHY,
-            100,
-            ("receives none", "UDP port"),
-        ),
-        ({"reports": (PeerReport(node=N1, boot=0, seq=0, silent_ms=900),)}, HEALTHY, 100, ()),
         ({"fault": HealthFault.UNWRITABLE}, HEALTHY, 100, ("NODE2 is unhealthy: its data directory is not writable",)),
         (
             {"fault": HealthFault.DEAF},
@@ -114,29 +101,29 @@ def test_a_problem_is_reported_once() -> None:
     """It is reported after it has lasted, and again only after a long absence."""
     watch, known = LinkDiagnosis(), table()
 
-    def news(abilities: NodeProbeResult, now_ms: int) -> list[NodeId]:
+    def news(fault: HealthFault, now_ms: int) -> list[NodeId]:
         known.record(
             ReceivedHeartbeat(
                 heartbeat=Heartbeat(
                     sender=N2, boot=1, seq=now_ms, incarnation=1, phase=NodePhase.MEMBER, attempt=0, index=5,
-                    voters_version=1, reports=(),
+                    voters_version=1, reports=(), fault=fault,
                 ),
                 received_ms=now_ms,
                 acknowledged_ms=None,
             )
         )  # fmt: skip
         assert watch.due(now_ms)
-        watch.evaluate({N1: NODE1, N2: NODE2}, N1, None, known, abilities, LAN, now_ms)
+        watch.evaluate({N1: NODE1, N2: NODE2}, N1, None, known, HEALTHY, LAN, now_ms)
         return list(watch.take_unreported(now_ms))
 
-    assert news(CLOSED, 2_000) == []
-    assert news(CLOSED, 2_000 + REPORT_AFTER_MS) == [N2]
-    assert news(CLOSED, 20_000) == []
-    assert news(HEALTHY, 21_000) == []
-    assert news(CLOSED, 22_000) == news(CLOSED, 22_000 + REPORT_AFTER_MS) == []
-    assert news(HEALTHY, 30_000) == news(HEALTHY, 30_000 + FORGET_AFTER_MS) == []
-    assert news(CLOSED, 100_000) == []
-    assert news(CLOSED, 100_000 + REPORT_AFTER_MS) == [N2]
+    assert news(HealthFault.STUCK, 2_000) == []
+    assert news(HealthFault.STUCK, 2_000 + REPORT_AFTER_MS) == [N2]
+    assert news(HealthFault.STUCK, 20_000) == []
+    assert news(HealthFault.NONE, 21_000) == []
+    assert news(HealthFault.STUCK, 22_000) == news(HealthFault.STUCK, 22_000 + REPORT_AFTER_MS) == []
+    assert news(HealthFault.NONE, 30_000) == news(HealthFault.NONE, 30_000 + FORGET_AFTER_MS) == []
+    assert news(HealthFault.STUCK, 100_000) == []
+    assert news(HealthFault.STUCK, 100_000 + REPORT_AFTER_MS) == [N2]
 
 
 @pytest.mark.parametrize(
