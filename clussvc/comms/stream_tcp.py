@@ -432,7 +432,10 @@ class StreamTransport:
             try:
                 connection = await self._dial(peer, address, port)
             except (OSError, ssl.SSLError, TimeoutError) as error:
-                self._record_failure(peer, "dial.failed", describe_error(address, port, error))
+                problem = describe_error(address, port, error)
+                if isinstance(error, TimeoutError) and peer.handshake_s > float("-inf") and not peer.hurried:
+                    problem = f"{address} accepts the connection, but TLS times out, as when large packets are lost"
+                self._record_failure(peer, "dial.failed", problem)
             else:
                 since_s = self._loop.time()
                 await self._use(peer, connection)

@@ -40,15 +40,15 @@ def link_problems(situation: Situation) -> Iterator[Problem]:
 def _summary(situation: Situation, cut: Cut) -> str:
     names = node_names(situation.config.nodes, cut.suspects)
     if not cut.peers[1:]:
-        return f"the link between {names} has failed"
+        return f"{names} have a failed link"
     if not situation.view.running.issubset(cut.ends):
-        return f"{len(cut.peers)} links of {names} have failed"
+        return f"{names} has {len(cut.peers)} failed links"
     if cut.traffic is Traffic.TCP or cut.inbound == cut.outbound:
-        return f"the links of {names} have failed"
+        return f"{names} has failed links to all other nodes"
     what = "nothing" if cut.traffic is Traffic.ALL else "no heartbeats"
     if cut.inbound:
         return f"{names} receives {what} from the other nodes"
-    return f"the other nodes receive {what} from {names}"
+    return f"{names} gets {what} through to the other nodes"
 
 
 def link_obstacle(config: Config, view: LiveView, node: NodeId) -> tuple[str, str] | None:

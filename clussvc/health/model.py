@@ -73,8 +73,7 @@ class Problem:
     @property
     def sentence(self) -> str:
         """The summary and the cause."""
-        summary = f"T{self.summary[1:]}" if self.summary.startswith("the ") else self.summary
-        return f"{summary}: {self.cause.rstrip('.')}."
+        return f"{self.summary}: {self.cause.rstrip('.')}."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,6 +11,7 @@ from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
 from clussvc.fencing.catalogue import ParameterHelp
+from clussvc.model.view import Channel, LinkFault
 from clussvc.service.workers.sampler import Sampler
 from cluster_cli.grammar.syntax import parse
 from tests.cli.fake_access import START_MS
@@ -263,6 +264,25 @@ def test_an_unreachable_node_is_confirmed_down(console, page):
     page.get_by_label("Type NODE2 to confirm").fill("NODE2")
     confirm(page, "Confirm down")
     assert states(console)["NODE2"] == "Down"
+
+
+def test_the_link_matrix_shows_the_direction_and_channel_of_a_fault(console, page):
+    open_page(page, "Networks")
+    cells = card(page, "Links between nodes").locator("td")
+    expect(cells).to_have_text(["", "Works", "Works", "Works", "", "Works", "Works", "Works", ""])
+
+    console.access.links = tuple(
+        LinkFault(sender=sender, receiver=receiver, channel=channel, duration_ms=5_000)
+        for sender, receiver, channel in (
+            (2, 3, Channel.HEARTBEATS),
+            (2, 3, Channel.CONNECTION),
+            (3, 2, Channel.CONNECTION),
+        )
+    )
+
+    expect(cells).to_have_text(["", "Works", "Works", "Works", "", "Failed", "Works", "TCP failed", ""])
+    open_node(page, "NODE3")
+    expect(card(page, "Problems")).to_contain_text("Traffic from NODE2 to NODE3 is lost")
 
 
 def test_networks_are_shown_edited_and_ordered(console, page):

@@ -10,6 +10,7 @@ import {
 } from "../../widgets/index.js";
 import { actionBar } from "../groups/actions.js";
 import { none } from "../groups/status.js";
+import { linksCard } from "./links.js";
 import { analysis, problemsWhere, reasons, unknownCard } from "./parts.js";
 
 const ROLES = ["Not used", "Internal only (heartbeats and Raft log)", "Clients only", "Internal and clients"];
@@ -90,7 +91,8 @@ async function load({ cluster, health }) {
   const reorder = may("administrator") && priorities.length > 1 && button("Change priority", editPriorities);
   return [
     pageHeader("Networks", { subtitle: "Each address of a node belongs to one network.", actions: reorder }),
-    problemsWhere(health, (each) => each.kind === "network"),
+    problemsWhere(health, (each) => ["network", "link"].includes(each.kind)),
+    linksCard(health),
     all.map((each) => networkCard(each, { interfaces, priorities, properties }, cluster.holds_quorum)),
   ];
 }

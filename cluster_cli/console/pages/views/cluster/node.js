@@ -13,6 +13,7 @@ import { editableCard } from "../groups/details.js";
 import { addressesOf, none, replicationOf, stateBadge } from "../groups/status.js";
 import { chartsCard } from "./charts.js";
 import { fenceDeviceName } from "./fencing.js";
+import { isLinkOf } from "./links.js";
 import { nodeActions, nodesOf } from "./node-actions.js";
 import { attributesCard } from "./node-attributes.js";
 import { rolesOf } from "./nodes.js";
@@ -118,7 +119,7 @@ function topParts(node, details, { cluster, health }) {
   return [
     pageHeader(name, { parent: PARENT, subtitle: rolesOf(name, cluster), badges, actions }),
     figures(node, details, cluster.holds_quorum),
-    problemsWhere(health, (each) => each.node === name),
+    problemsWhere(health, (each) => each.node === name || isLinkOf(each, name)),
     capacityCard(node),
   ];
 }

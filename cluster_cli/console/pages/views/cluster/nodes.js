@@ -42,7 +42,7 @@ export function nodes(state) {
   const draw = () =>
     patch(
       live,
-      problemsWhere(state.health, (each) => each.kind === "node" || each.code === "no-quorum"),
+      problemsWhere(state.health, (each) => ["node", "link"].includes(each.kind) || each.code === "no-quorum"),
       cardWith({ flush: true }, nodeTable(state, statuses, devices)),
     );
   return {

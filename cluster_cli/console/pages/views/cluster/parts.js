@@ -42,7 +42,8 @@ export function reasons(lines) {
 }
 
 // An unreachable node counts as up until it is fenced, but must not look as if it worked.
-export function stateBadges({ state, stopping, maintenance, health, unreachable }) {
+export function stateBadges({ state, stopping, maintenance, health, unreachable, excluded }) {
+  if (excluded) return h("span.badges", badge("Excluded", "bad"));
   if (unreachable) return h("span.badges", badge("Unreachable"));
   return h(
     "span.badges",

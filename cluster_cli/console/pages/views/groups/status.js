@@ -53,7 +53,7 @@ export function replicationOf(instance) {
 
 function subjectHref({ kind, object, group }) {
   if (group) return hrefOf("group", group);
-  return { node: hrefOf("node", object), network: hrefOf("networks") }[kind];
+  return { node: hrefOf("node", object), network: hrefOf("networks"), link: hrefOf("networks") }[kind];
 }
 
 function cause(text) {
