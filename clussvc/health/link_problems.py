@@ -21,9 +21,10 @@ def link_problems(situation: Situation) -> Iterator[Problem]:
     """Report the failing links between running nodes. Links of one node that fail alike share a record."""
     nodes, view = situation.config.nodes, situation.view
     for cut in find_cuts(nodes, view.links):
-        cause = cut.cause(nodes)
+        cause, remedy = cut.cause(nodes), cut.remedy(nodes)
         if view.node in cut.suspects and not view.heard.issuperset(cut.ends):
             cause += f"; {nodes[view.node].name} cannot see whether the other direction works"
+            remedy += " Check the other direction too."
         yield Problem(
             code="link-failed",
             health=Health.DEGRADED,
@@ -33,7 +34,7 @@ def link_problems(situation: Situation) -> Iterator[Problem]:
             summary=_summary(situation, cut),
             cause=cause,
             since_ms=situation.now_ms - max(fault.duration_ms for fault in cut.faults),
-            next_step=cut.remedy(nodes),
+            next_step=remedy,
         )
 
 

@@ -121,6 +121,7 @@ def _status(session: Session) -> Screen:
             ("Objects", f"{data['nodes']} nodes, {data['groups']} groups, {data['resources']} resources"),
             # Nodes of earlier releases do not report this.
             *([("Certificates", "valid " + _until(data["certificate_ends"]))] if data.get("certificate_ends") else []),
+            *(("Failed link", text) for text in data.get("failed_links", ())),
         ]
     )
     return Screen(text=render.titled(f"Listing status for cluster '{data['name']}':", lines), data=data)

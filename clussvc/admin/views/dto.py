@@ -105,6 +105,9 @@ def cluster_of(config: Config, view: LiveView) -> Plain:
         "node": config.node_name(view.node),
         "phase": view.phase.value,
         "note": masked_text(view.note),
+        "failed_links": [
+            f"{cut.cause(config.nodes)}. {cut.remedy(config.nodes)}" for cut in find_cuts(config.nodes, view.links)
+        ],
         "holds_quorum": view.holds_quorum,
         "quorum_lease_ms": view.quorum_lease_ms,
         "votes_held": view.votes_held,

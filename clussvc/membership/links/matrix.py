@@ -14,6 +14,7 @@ from typing import Final
 from clussvc.membership.heartbeat import OTHER_NODES, Heartbeat, HeartbeatTable, NoteFlag
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
+from clussvc.model.states import NodePhase
 
 LOST_HEARTBEATS: Final = 5
 """A direction has failed after this many heartbeat intervals of silence, or after a lease if that is shorter."""
@@ -101,6 +102,11 @@ def observe_links(
             received = {report.node for report in heartbeat.reports if report.seq}
             listed = {report.node for report in heartbeat.reports}
             alive |= doubtful - (listed - received) if OTHER_NODES in listed else doubtful & received
+    # For a while, peers report a node's last heartbeat as received, although it said that the service has stopped.
+    for other in alive & unheard:
+        last = table.last(other)
+        if last is not None and last.phase is NodePhase.STOPPED and table.unheard_ms(other, now_ms) <= 2 * limit_ms:
+            alive.remove(other)
     no_heartbeats.update((sender, receiver) for receiver, senders in missed.items() for sender in senders & alive)
     return LinkMatrix(
         heard=heard,

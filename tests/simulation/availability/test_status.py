@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.admin.views.dto import cluster_of
 from clussvc.health.assessment import Assessment
 from clussvc.health.link_problems import indispensable_nodes
 from clussvc.health.report import cluster_report
@@ -37,7 +38,6 @@ def report(world, name):
 def problems(world, name):
     found = status(world, name).problems
     texts = {each.code: f"{each.sentence} {each.next_step}" for each in found}
-    assert len(texts) == len(found)
     for wrong in ("power it off", "confirmdown", "forcequorum", "Wait", "is starting", "unhealthy"):
         assert wrong not in str(texts)
     return texts
@@ -84,6 +84,7 @@ def test_every_node_names_the_direction_and_the_channel(world, kind, words):
 
     for name in NAMES:
         assert words in problems(world, name)["link-failed"]
+        assert words in cluster_of(world.config, status(world, name).view)["failed_links"][0]
     (event,) = events(world)
     assert words in event
 
@@ -92,7 +93,7 @@ def test_a_node_that_receives_nothing_is_shown_as_excluded_until_it_returns(worl
     endure(world, cut=[(1, 2), (3, 2)])
 
     for name in ("n1", "n3"):
-        assert ["link-failed", "node-excluded"] == list(problems(world, name))
+        assert ["link-failed", "node-excluded"] == [each.code for each in status(world, name).problems]
         assert "n2 receives nothing" in problems(world, name)["link-failed"]
         assert ["ok", "failed", "ok"] == [each["health"] for each in report(world, name)["nodes"]]
     assert "incoming traffic may be blocked on n2" in problems(world, "n2")["no-quorum"]
