@@ -12,7 +12,7 @@ from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid
 from clussvc.admin.views.dto import Plain
 from clussvc.codec import to_plain
-from clussvc.global_update.updates import Update
+from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.drain import drain
@@ -21,11 +21,14 @@ from clussvc.groups.reporting.what_if import (
     Changed,
     GroupMoved,
     Hypothesis,
+    NodeDies,
     WhatIf,
     new_owners,
     project,
     readiness_warnings,
 )
+from clussvc.health.link_problems import indispensable_nodes
+from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.ports import ClusterAccess
@@ -40,7 +43,7 @@ def consequences(
     drained: Sequence[Node] = (),
 ) -> Plain:
     """Return ``what_if`` and ``impact`` of valid updates. ``drained`` are the nodes that they drain."""
-    hypothesis = Changed(updates=tuple(updates), unreachable=_unreachable(access, before))
+    hypothesis = Changed(updates=tuple(updates), unreachable=_unreachable(access, before, updates))
     compared = Comparison.of(before, project(before, hypothesis, now_ms=time.time_ns() // 1_000_000))
     if not compared.projection.what_if.holds:
         compared = replace(compared, quorum_lost_anyway=not _causes_quorum_loss(before, hypothesis))
@@ -80,7 +83,10 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
     checked = check_targets(
         access, after, arrivals.keys(), {each for each in arrivals.values() if config.nodes[each].up}
     )
-    return replace(what_if, doubts=tuple(readiness_warnings(config, checked.config)))
+    doubts = list(readiness_warnings(config, checked.config))
+    if isinstance(hypothesis, NodeDies) and (reason := indispensable_nodes(config, access.view()).get(hypothesis.node)):
+        doubts.insert(0, reason)
+    return replace(what_if, doubts=tuple(doubts))
 
 
 def _causes_quorum_loss(config: Config, change: Changed) -> bool:
@@ -111,10 +117,17 @@ def _without_group(group: str, what_if: WhatIf) -> WhatIf:
     )
 
 
-def _unreachable(access: ClusterAccess, config: Config) -> frozenset[NodeId]:
-    """Return the nodes that have fallen silent. The configuration shows them as up until they are declared down."""
-    limit_ms = config.timing.silence_ms()
-    return frozenset(node for node, peer in access.view().peers.items() if (peer.silent_ms or 0) > limit_ms)
+def _unreachable(access: ClusterAccess, config: Config, updates: Sequence[Update]) -> frozenset[NodeId]:
+    """Return the nodes that the configuration shows as up, but that cannot be counted on.
+
+    They have fallen silent, or are linked to the others only through a node that the updates stop.
+    """
+    limit_ms, view = config.timing.silence_ms(), access.view()
+    silent = {node for node, peer in view.peers.items() if (peer.silent_ms or 0) > limit_ms} - view.running
+    stopped = {update.node for update in updates if isinstance(update, StopNode)}
+    if not stopped.isdisjoint(indispensable_nodes(config, view)):
+        silent.update(cut.node for cut in find_cuts(config.nodes, view.links) if cut.node not in stopped)
+    return frozenset(silent)
 
 
 def _foreign_addresses(before: Config, after: Config) -> Iterator[Caution]:

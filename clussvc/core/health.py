@@ -103,7 +103,7 @@ class HealthSupervisor:
             return ""
         if context.phase is NodePhase.MEMBER:
             own.mark_withdrawn(context.now_ms)
-            return f"it is unhealthy, and other nodes can take over: {self.diagnosis.summary()}"
+            return f"it is unhealthy, and other nodes can take over: {self._describe_fault()}"
         member = context.member
         recorded_up = member is not None and member.up
         if context.phase is NodePhase.ASKING and (context.admission.has_requested or recorded_up):
@@ -111,6 +111,9 @@ class HealthSupervisor:
             own.mark_withdrawn(context.now_ms)
             context.admission.cancel_request()
         return ""
+
+    def _describe_fault(self) -> str:
+        return self.diagnosis.summary() or self.fault.value
 
     def _survivor_quorum(self) -> SurvivorQuorum:
         config = self._context.config
@@ -133,7 +136,7 @@ class HealthSupervisor:
                 node=context.node,
                 incarnation=member.incarnation,
                 voters_version=config.voters_version,
-                because=f"it has stopped all its resources because it is unhealthy: {self.diagnosis.summary()}",
+                because=f"it has stopped all its resources because it is unhealthy: {self._describe_fault()}",
             )
             context.propose("gone", down)
 

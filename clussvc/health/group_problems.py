@@ -166,7 +166,7 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
         cause = f"its owner {owner} is unreachable"
         problem = partial(problem, since_ms=silent_since_ms(situation.view, group.owned, situation.now_ms))
         return problem(code="owner-unreachable", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=step)
-    if group.owned in situation.view.peers and situation.view.peers[group.owned].released:
+    if group.owned is not None and (peer := situation.view.peers.get(group.owned)) and peer.released:
         links, repair = link_obstacle(config, situation.view, group.owned) or ("", "")
         return problem(
             code="owner-inactive",

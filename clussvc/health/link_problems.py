@@ -49,7 +49,7 @@ def _summary(situation: Situation, cut: Cut) -> str:
     what = "nothing" if cut.traffic is Traffic.ALL else "no heartbeats"
     if cut.inbound:
         return f"{names} receives {what} from the other nodes"
-    return f"{names} gets {what} through to the other nodes"
+    return f"{names} is not heard by any other node"
 
 
 def link_obstacle(config: Config, view: LiveView, node: NodeId) -> tuple[str, str] | None:
@@ -72,7 +72,7 @@ def is_excluded(node: Node, view: LiveView) -> bool:
     """Return whether a node is running, but is kept out of the cluster because of its links."""
     if node.up or node.joining or node.id not in view.running or node.id in view.disks.faults:
         return False
-    return node.down_because.startswith(EXCLUDED) or any(node.id in fault.link for fault in view.links)
+    return EXCLUDED in node.down_because or any(node.id in fault.link for fault in view.links)
 
 
 def indispensable_nodes(config: Config, view: LiveView) -> dict[NodeId, str]:

@@ -11,7 +11,6 @@ from clussvc.health.model import Health, Problem, Situation, command
 from clussvc.health.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.health.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
-from clussvc.membership.links.description import EXCLUDED
 from clussvc.membership.links.working_set import PROBATION_MS_MAX
 from clussvc.model.config import Node
 from clussvc.model.maintenance_mode import maintenance_target
@@ -56,7 +55,8 @@ def _not_current(situation: Situation) -> Problem:
             code="not-a-member",
             health=Health.UNKNOWN,
             summary=f"{name} is not a member of the cluster at present",
-            cause=masked_text(view.note)
+            cause=links
+            or masked_text(view.note)
             or f"it is {'joining' if view.phase is NodePhase.ASKING else view.phase.value}",
             next_step=repair or "Wait until it has joined, or check on another node.",
         )
@@ -214,7 +214,7 @@ def _down(situation: Situation, node: Node) -> Problem:
         cause, step = "it failed too often", f"Fix the cause, then run: {command('node', name, '/clearquarantine')}"
     elif is_excluded(node, situation.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
-        cause = links or f"at the time, {node.down_because.removeprefix(EXCLUDED)}"
+        cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
         step = f"It rejoins by itself once its links have worked for up to {PROBATION_MS_MAX // 1000} s."
         step = f"Repair its links. {step}" if links else step
     elif links:

@@ -16,7 +16,7 @@ CLAUSES_MAX: Final = 4
 NAMES_MAX: Final = 5
 
 EXCLUDED: Final = "it was excluded, because "
-"""The start of ``Node.down_because`` after an exclusion. Functional levels 1 and 2 have no field for that."""
+"""Part of ``Node.down_because`` after an exclusion. Functional levels 1 and 2 have no field for that."""
 RECOVERED: Final = "A link fault has ended"
 """The start of the event about the end of a fault."""
 

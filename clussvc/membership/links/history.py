@@ -34,6 +34,8 @@ class LinkHistory:
         # The faults of a node also vanish when it is powered off, which is no recovery.
         self._working.update((link for link in known - failing if link <= heard), now_ms)
         ended = self._working.lasting(RECOVERED_AFTER_MS, now_ms)
+        if ended:
+            ended = self._working.lasting(RECOVERED_AFTER_MS // 2, now_ms)  # One repair gets one event.
         events = []
         for cut in find_cuts(labels, (fault for fault in self._reported if fault.link in ended)):
             name, peers = labels[cut.node].name, node_names(labels, cut.peers)

@@ -11,6 +11,7 @@ from clussvc.global_update.updates import SetMaintenanceMode, SetResourceWarning
 from clussvc.metrics.server import MetricsServer
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.failures import IGNORED_FAILURE
+from clussvc.model.view import Channel, LinkFault
 from cluster_cli.lab.cluster import run_cli
 from tests.adapters.metrics.test_server import add, ask, samples
 from tests.cli.fake_access import FakeAccess
@@ -22,6 +23,8 @@ def cause(access: FakeAccess, incident: str) -> None:
         access.settle()
     elif incident == "node down":
         access.kill("NODE3")
+    elif incident == "link":
+        access.links = (LinkFault(sender=1, receiver=2, channel=Channel.HEARTBEATS, duration_ms=5_000),)
     elif incident == "no quorum":
         access.quorum = False
     elif incident.startswith("maintenance"):
@@ -37,6 +40,7 @@ def cause(access: FakeAccess, incident: str) -> None:
         ("none", "ok", "ok", "Online"),
         ("failure", "failed", "failed", "Failed"),
         ("node down", "degraded", "ok", "Online"),
+        ("link", "degraded", "ok", "Online"),
         ("no quorum", "failed", "unknown", "Pending"),
         ("maintenance", "degraded", "degraded", "Online"),
         ("maintenance failure", "failed", "failed", "Failed"),
@@ -74,6 +78,20 @@ def test_all_interfaces_agree(incident, overall, health, state, tmp_path):
     assert all(each in explained for each in sentences)
     assert len(sentences) == len(public["problems"]) == len(metrics.get("clussvc_problem", ()))
     assert overall != "failed" or not (page["any_node_may_fail"]["safe"] or report["quorum"]["tolerates_node_failure"])
+    assert (incident == "link") == len(metrics.get("clussvc_link_failed", ()))
+
+
+@pytest.mark.parametrize(("node", "is_needed"), [("NODE2", False), ("NODE3", True)])
+def test_all_predictions_count_a_failed_link(node, is_needed, tmp_path):
+    access, socket = FakeAccess(), tmp_path / "admin.sock"
+    add(access, "WEB", "SITE")
+    cause(access, "link")
+    with AdminServer(access, str(socket)):
+        for words in (("explain", node), ("simulate", "node", node, "down")):
+            assert is_needed == (f"If {node} fails, the failed links" in run_cli(socket, words).stdout)
+        assert "tolerates the failure" not in run_cli(socket, ("validate",)).stdout
+        stop = run_cli(socket, ("node", node, "/stop", "/whatif"))
+        assert stop.stdout and is_needed == ("Quorum would be lost:" in stop.stdout), stop.stdout
 
 
 def test_validate_and_health_report_a_full_disk_once(tmp_path):

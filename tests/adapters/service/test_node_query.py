@@ -9,6 +9,7 @@ from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
 from clussvc.model.records import GAP, HistoryEntry, Record
 from clussvc.model.service_log.lines import parse_log_lines, stamp
+from clussvc.model.view import Channel, LinkFault
 from clussvc.service.queries import node_query
 from tests.cli.fake_access import FakeAccess
 
@@ -64,6 +65,12 @@ def test_history_gaps_are_filled_from_another_node(nodes):
     assert read() == (whole, False)
     there._history[2:5] = [gap]
     assert read() == (whole[:2] + whole[5:], True)
+
+
+def test_no_query_is_sent_over_a_failed_link(nodes):
+    nodes[0].links = (LinkFault(sender=1, receiver=2, channel=Channel.CONNECTION, duration_ms=5_000),)
+
+    assert "connections from NODE1 to NODE2 fail" in nodes[0].inquire({"topic": "clock"})["NODE2"]["silent"]
 
 
 def test_an_unknown_topic_is_answered_with_an_error(nodes):
