@@ -2,7 +2,7 @@
 
 One reply does not prove that another host has the address:
 
-* A switch with ARP and ND suppression (EVPN, RFC 9161) answers broadcast probes from its table, which names the former
+* A switch with ARP and NDP suppression (EVPN, RFC 9161) answers broadcast probes from its table, which names the former
   owner until the new one has announced the address. It forwards unicast probes, so these confirm a conflict.
 * The kernel of a former owner that wakes up answers until its monitor has removed the address, or until the address has
   expired. An address that is in use is therefore given up only if the conflict outlasts that.

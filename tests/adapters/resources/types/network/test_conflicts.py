@@ -1,4 +1,4 @@
-"""Replies that are no address conflict: those of a switch with ARP and ND suppression, and of a waking former owner."""
+"""Replies that are no address conflict: those of a switch with neighbour suppression, and of a waking former owner."""
 
 from __future__ import annotations
 
