@@ -22,6 +22,7 @@ from clussvc.groups.reporting.what_if import (
     GroupMoved,
     Hypothesis,
     NodeDies,
+    NodesDie,
     WhatIf,
     new_owners,
     project,
@@ -70,6 +71,9 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
     """Simulate an event with what the planner knows, and then ask the chosen nodes whether they are ready now."""
     projection = project(config, hypothesis, now_ms=now_ms)
     what_if, hidden = projection.what_if, _unused_default_group(config)
+    if isinstance(hypothesis, NodeDies) and (reason := indispensable_nodes(config, access.view()).get(hypothesis.node)):
+        outage = project(config, NodesDie(nodes=tuple(config.nodes), what=""), now_ms=now_ms).what_if
+        what_if = replace(outage, event=what_if.event, quorum=reason, steps=("Every group would stop.",))
     if hidden and not isinstance(hypothesis, GroupMoved):
         what_if = _without_group(hidden, what_if)
     if not what_if.holds:
@@ -83,10 +87,7 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
     checked = check_targets(
         access, after, arrivals.keys(), {each for each in arrivals.values() if config.nodes[each].up}
     )
-    doubts = list(readiness_warnings(config, checked.config))
-    if isinstance(hypothesis, NodeDies) and (reason := indispensable_nodes(config, access.view()).get(hypothesis.node)):
-        doubts.insert(0, reason)
-    return replace(what_if, doubts=tuple(doubts))
+    return replace(what_if, doubts=tuple(readiness_warnings(config, checked.config)))
 
 
 def _causes_quorum_loss(config: Config, change: Changed) -> bool:

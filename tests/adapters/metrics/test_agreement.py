@@ -89,6 +89,7 @@ def test_all_predictions_count_a_failed_link(node, is_needed, tmp_path):
     with AdminServer(access, str(socket)):
         for words in (("explain", node), ("simulate", "node", node, "down")):
             assert is_needed == (f"If {node} fails, the failed links" in run_cli(socket, words).stdout)
+        assert is_needed != ("keeps quorum" in run_cli(socket, ("simulate", "node", node, "down")).stdout)
         assert "tolerates the failure" not in run_cli(socket, ("validate",)).stdout
         stop = run_cli(socket, ("node", node, "/stop", "/whatif"))
         assert stop.stdout and is_needed == ("Quorum would be lost:" in stop.stdout), stop.stdout
