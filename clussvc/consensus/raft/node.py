@@ -311,7 +311,7 @@ class RaftNode:
             with node_context(self._context):
                 self._step()
         except NoSpace as error:
-            if self._failure.error is not None:
+            if self.failure is not None:  # It came from a place where the step cannot be resumed.
                 self._die(error)
             self.awaits_space = True
         except Exception as error:  # noqa: BLE001 (whatever it is, this node may not go on)
@@ -340,7 +340,6 @@ class RaftNode:
         self._update_learners()
         # Entries that this node reports as applied must be on its disk, because the other nodes check that
         # (docs/decisions/reverted-nodes.md).
-        self._guard.sync()
         self._guard.acknowledge()
         self._set_step_down_timeout()
         # Membership entries take effect when they are appended. If the library applied them again in this tick, it

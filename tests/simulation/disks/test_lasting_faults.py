@@ -106,6 +106,13 @@ def test_slow_disks_are_reported_and_the_coordinator_stays():
         assert [each.code for each in problems(world, "n2")] == ["node-down"]
 
 
+def test_slow_candidates_do_not_compete():
+    with cluster(nodes=5, profile="lan") as (world, group):
+        set_disks(world, f"{ALL} n4 n5", sync_ms=400)
+        world.run_for(10_000)
+        fail_over(world, group, "n1", extra_ms=7 * 400)
+
+
 def test_a_leader_that_alone_is_slow_is_replaced_and_keeps_its_group():
     with cluster(profile="lan") as (world, group):
         epoch = world.config.groups[group].epoch

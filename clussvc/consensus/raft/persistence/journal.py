@@ -213,6 +213,11 @@ class Journal:
         return not self._unwritten
 
     @property
+    def has_unsynced_entries(self) -> bool:
+        """Whether any entry is not durable yet."""
+        return self._unwritten_entries > 0
+
+    @property
     def only_entries_unsynced(self) -> bool:
         """Whether the term, the vote and every truncation are durable."""
         return len(self._unwritten) == self._unwritten_entries

@@ -85,6 +85,8 @@ class Elections:
         self.started = 0
         self._synced_s = float("-inf")
         """When this node's last slow sync ended."""
+        self._favourite = 0, 0, 0.0
+        """A term, the first node that was granted a pre-vote for it, and until when no other node is."""
         self._fruitless = 0, 0
         """A commit index, and the number of elections that this node has taken part in without seeing it advance."""
         self._backoff_s = self._backoff_until_s = 0.0
@@ -286,6 +288,7 @@ class Elections:
         granted = granted and self._votes.may_vote_for(*position)
         # A request that has waited for a sync would disrupt the election or the commit that the sync was for.
         granted = granted and link.now_s() >= self._synced_s + VOTING_SHARE * link.settings.election_timeout_s
+        granted = granted and self._favours(sender, message.term)
         link.queue_message(sender, wire.PreVoteReply(message.round, link.term, granted))
         if sender not in link.other_members or link.role == LEADER or self._votes.reverted:
             return
@@ -294,6 +297,14 @@ class Elections:
             self._supporters = set()
         elif not log_is_fresh:
             self.peer_found()
+
+    def _favours(self, candidate: int, term: int) -> bool:
+        """Give the first candidate of a term the time to sync its own vote. Return False for its rivals meanwhile."""
+        now_s = self._link.now_s()
+        if term > self._favourite[0] and (allowance_s := self._link.syncs.allowance_s(candidate)):
+            self._favourite = term, candidate, now_s + allowance_s
+            self.deadline_s = max(self.deadline_s, now_s + allowance_s)
+        return candidate == self._favourite[1] or now_s >= self._favourite[2]
 
     def receive_pre_vote_reply(self, sender: int, message: wire.PreVoteReply) -> None:
         """Count a reply to this node's pre-vote request."""

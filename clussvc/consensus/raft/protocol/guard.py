@@ -391,10 +391,10 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
                 self._send_frame(peer, wire.encode(report))
 
     def acknowledge(self) -> None:
-        """Send a follower's replies before it applies earlier entries, which the leader need not wait for.
-
-        The journal must have been synced.
-        """
+        """Sync new entries, and send a follower's replies before it applies any, so the leader need not wait."""
+        if self._link.campaigning and not self._link.journal.has_unsynced_entries:
+            return  # The library is about to vote for itself. One sync then stores the term and the vote.
+        self.sync()
         if self._link.role == FOLLOWER:
             self._send_queued()
 
