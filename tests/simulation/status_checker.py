@@ -54,7 +54,7 @@ class _Sample:
     while its service and monitor are both stopped.
     """
     cannot_report: frozenset[NodeId]
-    """The nodes whose proposals cannot reach the log, because their disk is stalled or the leader's port is blocked."""
+    """The nodes whose proposals cannot reach the log in time, because of their disk or the leader's blocked port."""
 
 
 class StatusChecker:
@@ -120,7 +120,10 @@ class StatusChecker:
         cannot_report = frozenset(
             each.id
             for each in world.nodes.values()
-            if each.disk.stalled_until_us > world.scheduler.now_us or (each.id, world.leader) in world.network.closed
+            if each.disk.sync_ms
+            or each.disk.full
+            or each.disk.stalled_until_us > world.scheduler.now_us
+            or (each.id, world.leader) in world.network.closed
         )
         self._samples.append(
             _Sample(world.now_ms, serving, world.config, frozenset(in_touch), reportable, cannot_report)
