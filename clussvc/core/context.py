@@ -71,8 +71,11 @@ class NodeContext:
         """
         if not self.proposals.is_busy(purpose):
             assert allowed_at_level(self.config, update), update
+            sync_ms = max(self.leader.slow_disks.values(), default=0)
             self.actions.append(
-                self.proposals.propose(purpose, update, request=request, now_ms=self.now_ms, wall_ms=self.wall_ms)
+                self.proposals.propose(
+                    purpose, update, request=request, now_ms=self.now_ms, wall_ms=self.wall_ms, sync_ms=sync_ms
+                )
             )
         return self.proposals.request_for(purpose)
 

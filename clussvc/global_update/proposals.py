@@ -31,6 +31,9 @@ from clussvc.model.reports import Report
 PROPOSAL_TIMEOUT_MS = 3_000
 """The timeout after which the service's own proposals are rebuilt."""
 
+PROPOSAL_SYNCS = 4
+"""The same timeout in syncs of the slowest disk, if that is longer. Each repetition would cost another sync."""
+
 COMMAND_TIMEOUT_MS = 8_000
 """The timeout after which the outcome of an administrator's command is reported as unknown."""
 
@@ -125,14 +128,17 @@ class ProposalTracker:
         """Return the request id of a busy purpose; empty during a pause."""
         return self._own[purpose][0]
 
-    def propose(self, purpose: str, update: Update, *, request: RequestId | None, now_ms: int, wall_ms: int) -> Propose:
+    def propose(
+        self, purpose: str, update: Update, *, request: RequestId | None, now_ms: int, wall_ms: int, sync_ms: int = 0
+    ) -> Propose:
         """Submit one of the service's own proposals. A request id is generated unless ``request`` is given."""
         assert purpose not in self._own, purpose
         self.counter += 1
         request = request or RequestId(f"n{self._node}-{self._boot}-{self.counter}")
-        self._own[purpose] = request, now_ms + PROPOSAL_TIMEOUT_MS
+        timeout_ms = max(PROPOSAL_TIMEOUT_MS, PROPOSAL_SYNCS * sync_ms)
+        self._own[purpose] = request, now_ms + timeout_ms
         proposal = Proposal(request=request, proposer=self._node, at_ms=wall_ms, update=update)
-        return Propose(proposal=proposal, timeout_ms=PROPOSAL_TIMEOUT_MS)
+        return Propose(proposal=proposal, timeout_ms=timeout_ms)
 
     def command(
         self, request: RequestId, update: Update, *, author: Author = NOBODY, now_ms: int, wall_ms: int

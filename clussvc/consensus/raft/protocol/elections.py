@@ -83,8 +83,8 @@ class Elections:
         self._supporters: set[int] = set()
         self._voters: tuple[int, set[int]] = (0, set())
         self.started = 0
-        self._synced_s = float("-inf")
-        """When this node's last slow sync ended."""
+        self._settled_s = float("-inf")
+        """Until when this node takes part in no pre-vote, because a slow sync has just ended."""
         self._favourite = 0, 0, 0.0
         """A term, the first node that was granted a pre-vote for it, and until when no other node is."""
         self._fruitless = 0, 0
@@ -186,7 +186,8 @@ class Elections:
 
     def synced_slowly(self) -> None:
         """Restart the timers after a slow sync, because the messages that waited for it leave only now."""
-        before_s, self._synced_s = self.deadline_s, self._link.now_s()
+        before_s = self.deadline_s
+        self._settled_s = self._link.now_s() + VOTING_SHARE * self._link.settings.election_timeout_s
         self.reset_timer()
         self.deadline_s = max(self.deadline_s, before_s)
         self._await_outcome(VOTING_SHARE)
@@ -211,7 +212,7 @@ class Elections:
         if self.successor is not None:
             turn = 0 if self.successor == link.node_id else turn + SUCCESSOR_STEPS
         pause = min(FAST_ELECTION_FIRST + turn * FAST_ELECTION_STEP, 1.0)
-        soon = max(from_s, link.now_s()) + pause * link.settings.election_timeout_s
+        soon = max(from_s, link.now_s(), self._settled_s) + pause * link.settings.election_timeout_s
         self.deadline_s = min(self.deadline_s, soon)
 
     def _await_outcome(self, share: float) -> None:
@@ -287,7 +288,7 @@ class Elections:
         granted = message.term > link.term and log_is_fresh and not self._refuses(sender, message.term)
         granted = granted and self._votes.may_vote_for(*position)
         # A request that has waited for a sync would disrupt the election or the commit that the sync was for.
-        granted = granted and link.now_s() >= self._synced_s + VOTING_SHARE * link.settings.election_timeout_s
+        granted = granted and link.now_s() >= self._settled_s
         granted = granted and self._favours(sender, message.term)
         link.queue_message(sender, wire.PreVoteReply(message.round, link.term, granted))
         if sender not in link.other_members or link.role == LEADER or self._votes.reverted:
