@@ -11,6 +11,8 @@ from typing import Final
 
 HEARTBEATS: Final = "heartbeats"
 """The host does not serve, because the other hosts' heartbeats are lost."""
+RELAYED: Final = "relayed"
+"""The host serves, but some heartbeats reach it only through other hosts."""
 LINK: Final = "link"
 CONVERGENCE: Final = "convergence"
 PROBE_PREFIX: Final = "probe "
@@ -24,7 +26,7 @@ REWORD_AFTER_MS: Final = 30_000
 
 def is_host_warning(key: str) -> bool:
     """Return whether a resource's warning is one of those defined here."""
-    return key in (HEARTBEATS, LINK, CONVERGENCE) or key.startswith(PROBE_PREFIX)
+    return key in (HEARTBEATS, RELAYED, LINK, CONVERGENCE) or key.startswith(PROBE_PREFIX)
 
 
 class WarningFilter:

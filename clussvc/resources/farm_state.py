@@ -259,6 +259,9 @@ def _host_problems(
     elif cause := warnings.get(host_warnings.CONVERGENCE, ""):
         step = f"Compare the hosts: nlb diagnose {name}"
         yield FarmProblem(code="nlb-not-converged", node=node, cause=cause, next_step=step)
+    elif cause := warnings.get(host_warnings.RELAYED, ""):
+        step = "Check the switches and filters between these nodes. They must pass EtherType 0x886F."
+        yield FarmProblem(code="nlb-link-broken", node=node, cause=cause, next_step=step)
 
 
 def _probe_failure(here: Resource | None, rule: PortRule) -> str:

@@ -20,20 +20,13 @@ from clussvc.model.config import Config, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import NOTICE_LENGTH_MAX, WARNINGS_MAX
+from clussvc.nlb.host.claim_delivery import deliver_claim, verdict_in
 from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.host_warnings import HEARTBEATS, is_host_warning
 from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.ports import ClusterAccess
 
-TOPIC: Final = "nlb"
-"""The topic of node queries that are addressed to an NLB host."""
 RECONNECT_S: Final = 0.2
-POLL_S: Final = 0.02
-"""How often the target node's reachability is checked while its answer is awaited."""
-LATE_MS_MAX: Final = 250
-"""A node counts as unreachable when its cluster heartbeat is late by two intervals or by this time, whichever is
-shorter.
-"""
 
 log = structlog.get_logger()
 
@@ -48,14 +41,7 @@ def verdict_of_local_host(directory: Path, resource: ResourceId, request: Mappin
         # deadman timer has stopped its filter by now.
         gone = isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)
         return ClaimVerdict.GRANTED if gone else ClaimVerdict.UNREACHABLE
-    return _verdict_in(answer)
-
-
-def _verdict_in(answer: Mapping[str, Any]) -> ClaimVerdict:
-    """Extract the verdict. A node or host process of an earlier release gives none, which counts as unreachable."""
-    if answer.get("busy"):
-        return ClaimVerdict.RETRY
-    return next((each for each in ClaimVerdict if each.value == answer.get("verdict")), ClaimVerdict.UNREACHABLE)
+    return verdict_in(answer) or ClaimVerdict.UNREACHABLE
 
 
 class ClaimRelay:
@@ -88,7 +74,7 @@ class ClaimRelay:
     def _process_outbox(self, outbox: Mapping[str, Any]) -> None:
         for sent in outbox["claims"]:
             node = self._access.config().node_named(sent["node"])
-            if node is None or self._is_unreachable(node):
+            if node is None:
                 self._return_verdict(sent, ClaimVerdict.UNREACHABLE)
             else:
                 self._start(f"claim to {node.id}", self._deliver, node, sent)
@@ -106,26 +92,12 @@ class ClaimRelay:
             self._jobs[name] = threading.Thread(target=job, args=arguments, name="nlb-claims", daemon=True)
             self._jobs[name].start()
 
-    def _is_unreachable(self, node: Node) -> bool:
-        peer, interval_ms = self._access.view().peers.get(node.id), self._access.config().timing.heartbeat_interval_ms
-        limit_ms = interval_ms + min(2 * interval_ms, LATE_MS_MAX)
-        return peer is None or peer.silent_ms is None or peer.silent_ms > limit_ms
-
     def _deliver(self, node: Node, sent: Mapping[str, Any]) -> None:
-        request = {"topic": TOPIC, "resource": self._base, "question": sent["question"]}
-        answers: dict[str, Mapping[str, Any]] = {}
-        thread = threading.Thread(
-            target=lambda: answers.update(self._access.inquire(request, (node.name,))), name="nlb-claims", daemon=True
-        )
-        thread.start()
-        while thread.is_alive() and not self._is_unreachable(node):
-            thread.join(POLL_S)
-        verdict = _verdict_in(answers.get(node.name, {}))
+        verdict = deliver_claim(self._access, self._base, node, sent["question"])
         if verdict is ClaimVerdict.RETRY:
             # The next claim follows immediately, and must find this job finished.
             self._jobs.pop(f"claim to {node.id}", None)
         self._return_verdict(sent, verdict)
-        thread.join()
 
     def _return_verdict(self, sent: Mapping[str, Any], verdict: ClaimVerdict) -> None:
         with (

@@ -16,14 +16,23 @@ from clussvc.nlb.protocol.heartbeat import (
     HostName,
     MapPart,
     MembershipHeartbeat,
+    RelayRequest,
     decode_any,
     encode,
     encode_compact,
     encode_maps,
     encode_name,
+    encode_relay_request,
     frame,
 )
-from clussvc.nlb.protocol.messages import HeartbeatReceived, HeartbeatRefused, MapsReceived, NameReceived, NlbEvent
+from clussvc.nlb.protocol.messages import (
+    HeartbeatReceived,
+    HeartbeatRefused,
+    MapsReceived,
+    NameReceived,
+    NlbEvent,
+    RelayRequested,
+)
 
 NAME_INTERVAL_MS: Final = 10_000
 """Interval between extended heartbeats with the host's name, as in Microsoft NLB."""
@@ -57,6 +66,14 @@ class HeartbeatChannel:
         sent = [self._send(payload) for payload in payloads]
         return any(sent)
 
+    def relay_heartbeat(self, heartbeat: MembershipHeartbeat) -> None:
+        """Repeat another host's heartbeat."""
+        self._send(encode_compact(heartbeat, self._key))
+
+    def send_relay_request(self, request: RelayRequest) -> None:
+        """Send a relay request."""
+        self._send(encode_relay_request(request, self._key))
+
     def send_maps(self, part: MapPart) -> None:
         """Send the full bucket bitmaps, of which the heartbeat carries only digests."""
         for payload in encode_maps(part, self._key):
@@ -85,6 +102,10 @@ class HeartbeatChannel:
                 message = decode_any(payload, self._other_key, self._octets)
             if isinstance(message, FrameRefusal):
                 yield HeartbeatRefused(reason=message)
+            elif isinstance(message, RelayRequest):
+                yield RelayRequested(request=message)
+            elif isinstance(message, MembershipHeartbeat) and message.relayed:
+                yield HeartbeatReceived(heartbeat=message)
             elif isinstance(message, MembershipHeartbeat):
                 before, self._last_received = self._last_received, (message.host_code, message.boot, message.seq)
                 if before != self._last_received:

@@ -52,12 +52,14 @@ from clussvc.nlb.protocol.messages import (
     OwnershipTable,
     ParametersChanged,
     ProbesAnswered,
+    RelayHeartbeat,
     ResourcesOnline,
     RuleState,
     SendBeacon,
     SendClaim,
     SendHeartbeat,
     SendMaps,
+    SendRelayRequest,
     SuspensionChanged,
     TeamChanged,
     UseTable,
@@ -393,6 +395,10 @@ class NlbHost:
                     for one in self._config.properties.hosts:
                         if one.host == to:
                             self.outbox.put(one.node, action, self._machine.deadman_ms)
+                case RelayHeartbeat(heartbeat=heartbeat):
+                    self._channel.relay_heartbeat(heartbeat)
+                case SendRelayRequest(request=request):
+                    self._channel.send_relay_request(request)
                 case SendBeacon():
                     self._channel.send_name(self._config.host, boottime_ms())
                 case SendMaps(part=part):
@@ -417,13 +423,16 @@ class NlbHost:
     @property
     def isolation(self) -> str:
         """Why lost heartbeats keep this host from serving, or an empty string."""
-        return self._machine.isolation
+        if not self._machine.isolation:
+            return ""
+        links = queries.broken_links(self._machine.view(boottime_ms()), self._config)
+        return f"{links} {self._machine.isolation}".strip()
 
     def health(self) -> dict[str, Any]:
         """Return whether the host is ready, and its problem if it has one."""
         problem = self._failure or self._interface.mtu_problem or self._filter.problem()
         view = self._machine.view(boottime_ms())
-        waits = view.status is HostStatus.CONVERGING and not view.maps
+        waits = view.status is HostStatus.CONVERGING and not view.maps and not self._machine.isolation
         return {
             "ready": not problem and not waits,
             "waits_for": problem or view.because,
@@ -441,6 +450,7 @@ class NlbHost:
             "findings": [
                 *(finding.message for finding in view.findings),
                 *view.stall_reports,
+                *queries.relay_findings(view, self._config).values(),
                 *((self.isolation,) if self.isolation else ()),
                 *queries.probe_findings(self._config, self._probes).values(),
                 *(() if self._team_complete else (self._team.incomplete_reason(boottime_ms()),)),

@@ -28,6 +28,7 @@ from clussvc.model.index import index_of
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import TYPE_NAME, claimed_addresses, team_id, with_profile
+from clussvc.nlb.host.claim_delivery import FORWARD, forward_claim
 from clussvc.nlb.host.claim_relay import ClaimRelay, verdict_of_local_host
 from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.mac import address_octets
@@ -199,6 +200,8 @@ class NlbHostManager:
     def answer(self, inquiry: Mapping[str, Any]) -> Mapping[str, Any]:
         """Answer another node's query to a host on this node: an arbitration claim or a status request."""
         resource, question = ResourceId(inquiry["resource"]), inquiry["question"]
+        if question["ask"] == FORWARD:
+            return forward_claim(self._access, resource, question)
         if question["ask"] != "claim":
             try:
                 status = self.ask(resource, {"ask": "status"})

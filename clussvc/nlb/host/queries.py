@@ -74,13 +74,29 @@ def probe_findings(config: HostConfig, probes: ProbeRunner) -> dict[str, str]:
     }
 
 
+def broken_links(view: HostView, config: HostConfig) -> str:
+    """Describe the links from and to this host that lose heartbeats, by node name. Empty if there are none."""
+    names = {host.host: host.node for host in config.properties.hosts}
+    senders = [names.get(sender, f"host {sender}") for sender, _ in view.broken_links if sender != view.host]
+    receivers = [names.get(receiver, f"host {receiver}") for _, receiver in view.broken_links if receiver != view.host]
+    ends = (", ".join(senders), config.host.node), (config.host.node, ", ".join(receivers))
+    links = [f"from {source} to {target}" for source, target in ends if source and target]
+    return f"Load-balancing heartbeats {' and '.join(links)} are lost." if links else ""
+
+
+def relay_findings(view: HostView, config: HostConfig) -> dict[str, str]:
+    """Return the warning of a serving host that depends on relayed heartbeats, by its key."""
+    links = broken_links(view, config) if view.maps else ""
+    return {host_warnings.RELAYED: f"{links} Other hosts relay them."} if links else {}
+
+
 def faults(view: HostView, config: HostConfig, probes: ProbeRunner) -> dict[str, str]:
     """Return the faults of a started host, by the key of their warning."""
     if config.desired.host is not HostAdminState.STARTED:
         return {}
     if view.status is HostStatus.MEDIA_DISCONNECTED:
         return {host_warnings.LINK: f"The load-balancing interface of {config.host.node} has lost its link."}
-    found = probe_findings(config, probes)
+    found = probe_findings(config, probes) | relay_findings(view, config)
     if view.status is HostStatus.CONVERGING:
         found[host_warnings.CONVERGENCE] = f"The host {config.host.node} does not converge. {view.because}".strip()
     return found

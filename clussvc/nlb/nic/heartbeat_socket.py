@@ -16,7 +16,15 @@ from typing import Final, Self
 from clussvc.linux.net.mtu import require_mtu
 from clussvc.model.errors import ClusterError
 from clussvc.nlb.mac import MAC_BYTES, mac_text
-from clussvc.nlb.protocol.heartbeat import COMPACT, ETHERTYPE, EXTENDED, MEMBERSHIP, MTU_MIN, PAYLOAD_BYTES_MAX
+from clussvc.nlb.protocol.heartbeat import (
+    COMPACT,
+    ETHERTYPE,
+    EXTENDED,
+    MEMBERSHIP,
+    MTU_MIN,
+    PAYLOAD_BYTES_MAX,
+    RELAY_REQUEST,
+)
 
 HEADER_BYTES: Final = 14
 FRAME_BYTES_MAX: Final = HEADER_BYTES + PAYLOAD_BYTES_MAX
@@ -37,18 +45,20 @@ _LOAD_HALF, _LOAD_WORD, _LOAD_LENGTH, _EQUAL, _GREATER, _RETURN = 0x28, 0x20, 0x
 
 def _program() -> bytes:
     """Return the socket filter in classic BPF. Jump offsets count the instructions to skip."""
-    wire = [int.from_bytes(signature.to_bytes(4, "little"), "big") for signature in (MEMBERSHIP, EXTENDED, COMPACT)]
+    signatures = MEMBERSHIP, EXTENDED, COMPACT, RELAY_REQUEST
+    wire = [int.from_bytes(signature.to_bytes(4, "little"), "big") for signature in signatures]
     lines = (
         (_LOAD_HALF, 0, 0, 12),
-        (_EQUAL, 0, 9, ETHERTYPE),
+        (_EQUAL, 0, 10, ETHERTYPE),
         (_LOAD_WORD, 0, 0, _PACKET_TYPE),
-        (_EQUAL, 7, 0, _OUTGOING),
+        (_EQUAL, 8, 0, _OUTGOING),
         (_LOAD_LENGTH, 0, 0, 0),
-        (_GREATER, 5, 0, FRAME_BYTES_MAX),
+        (_GREATER, 6, 0, FRAME_BYTES_MAX),
         (_LOAD_WORD, 0, 0, HEADER_BYTES),
-        (_EQUAL, 2, 0, wire[0]),
-        (_EQUAL, 1, 0, wire[1]),
-        (_EQUAL, 0, 1, wire[2]),
+        (_EQUAL, 3, 0, wire[0]),
+        (_EQUAL, 2, 0, wire[1]),
+        (_EQUAL, 1, 0, wire[2]),
+        (_EQUAL, 0, 1, wire[3]),
         (_RETURN, 0, 0, FRAME_BYTES_MAX),
         (_RETURN, 0, 0, 0),
     )

@@ -40,6 +40,8 @@ takes all buckets. If nothing has changed after another detection time, it leave
 it. It rejoins when it receives a heartbeat, client traffic or the *beacon* that every isolated host sends in each
 period, or when the configuration shows no other host as online.
 
+**Broken links.** Other hosts repeat the heartbeats that a host does not receive directly (:mod:`.relay`).
+
 **Stalls.** When frames arrive again after a silence, a host waits a few periods for the other members before it adopts
 a map without them. A host that has dropped its map asks for the same buckets again (:mod:`.former_map`).
 
@@ -88,6 +90,7 @@ from clussvc.nlb.protocol.messages import (
     ParametersChanged,
     ProbesAnswered,
     QuorumChanged,
+    RelayRequested,
     ResourcesOnline,
     RuleState,
     SuspensionChanged,
@@ -98,6 +101,7 @@ from clussvc.nlb.protocol.negotiation import Negotiation
 from clussvc.nlb.protocol.participation import Participation
 from clussvc.nlb.protocol.peer_table import PEERS_MAX, PeerTable
 from clussvc.nlb.protocol.peers import peer_of
+from clussvc.nlb.protocol.relay import HeartbeatRelay
 from clussvc.nlb.protocol.sender import NlbHeartbeatSender, significant_fields
 from clussvc.nlb.protocol.standby import Standby
 
@@ -126,6 +130,7 @@ class Convergence:
         self._arbiter = self._standby.arbiter
         self._negotiation = Negotiation(local, peers, isolation, self._standby, recorder)
         self._sender = NlbHeartbeatSender(local, self._negotiation, recorder)
+        self._relay = HeartbeatRelay(local, recorder)
         self._connections = ConnectionsReported(number=0, total=0, buckets=())
         """The filter's latest report."""
         self._now_ms = 0
@@ -168,7 +173,10 @@ class Convergence:
             case HeartbeatReceived():
                 changed = self._receive_heartbeat(event, now_ms)
             case MapsReceived(part=part):
-                changed = self._receive_maps(part)
+                changed = self._receive_maps(part, now_ms)
+            case RelayRequested(request=request):
+                if self._uses_segment:
+                    self._relay.receive_request(request, now_ms)
             case NameReceived(name=name):
                 changed = self._receive_name(name, now_ms)
             case NlbTick():
@@ -210,10 +218,12 @@ class Convergence:
     def _receive_heartbeat(self, event: HeartbeatReceived, now_ms: int) -> bool:
         heartbeat, local, isolation = event.heartbeat, self._local, self._isolation
         own = (heartbeat.host, heartbeat.host_code) == (local.id, local.host_code)
-        if own or not (self._running or isolation.isolated or self._standby.active):
+        if own or not self._uses_segment:
             return False
+        self._relay.record_heartbeat(heartbeat, now_ms)
         if self._peers.is_replay(heartbeat):
-            self._recorder.counters["heartbeats that were old"] += 1
+            if not heartbeat.relayed:
+                self._recorder.counters["heartbeats that were old"] += 1
             return False
         isolation.record_heartbeat(now_ms, local.cluster.period_ms)
         self._arbiter.record_heartbeat(heartbeat.host)
@@ -229,6 +239,7 @@ class Convergence:
             isolation.isolated = False
             return True
         self._peers.record_sequence(heartbeat)
+        self._relay.relay_heartbeat(heartbeat, now_ms)
         return self._update_peer(event, now_ms)
 
     def _update_peer(self, event: HeartbeatReceived, now_ms: int) -> bool:
@@ -260,9 +271,10 @@ class Convergence:
         self._peers.record_name(name)
         return name.host != self._local.id and self._isolation.record_frame(now_ms, self._local.cluster.period_ms)
 
-    def _receive_maps(self, part: MapPart) -> bool:
+    def _receive_maps(self, part: MapPart, now_ms: int) -> bool:
         if part.buckets != self._local.rule_set.buckets or not self._running:
             return False
+        self._relay.relay_maps(part, now_ms)
         known_maps = self._local.known_maps
         before = len(known_maps)
         for bits in part.bits.values():
@@ -304,6 +316,8 @@ class Convergence:
         self._isolation.isolated &= bool(self._isolation.expected_peers(local.id))
         self._standby.end_if_obsolete()
         changed |= self._start_or_leave(now_ms)
+        if self._uses_segment:
+            self._relay.request_if_due(now_ms)
         if self._running:
             changed |= local.former.expire(now_ms)
             changed |= self._peers.expire(now_ms, local.detection_ms, self._isolation) or any(
@@ -320,6 +334,7 @@ class Convergence:
             self._update_table()
         self._sender.send_if_due(now_ms, running=self._running)
         self._standby.send_claims(now_ms, is_leader=negotiation.is_leader)
+        self._standby.challenge(now_ms)
         self._standby.send_beacon(now_ms)
         self._standby.update_report(converged=negotiation.converged)
         return self._recorder.take_actions()
@@ -384,6 +399,11 @@ class Convergence:
     @property
     def _running(self) -> bool:
         return self._participation.running
+
+    @property
+    def _uses_segment(self) -> bool:
+        """Whether this host takes part, or would if no heartbeats were lost."""
+        return self._running or self._isolation.isolated or self._standby.active
 
     def _exclusion_reason(self) -> str:
         """Return why this host must not take part, or an empty string."""
@@ -479,7 +499,7 @@ class Convergence:
     @property
     def needs_client_polling(self) -> bool:
         """Whether the caller should check for client traffic every period and send :class:`ClientTrafficSeen`."""
-        if self._isolation.isolated or self._standby.active:
+        if self._isolation.isolated or self._standby.active or self._standby.ignored_by:
             return True
         overdue_ms = self._now_ms - LOST_MAX * self._local.cluster.period_ms
         late = self._arbiter.hosts and any(peer.received_ms <= overdue_ms for peer in self._peers.all)
@@ -517,6 +537,7 @@ class Convergence:
         if not negotiation.converged and negotiation.proposal is not None:
             members = negotiation.proposal.members
         status, state = self._status()
+        relayed = {(host, local.id) for host in self._relay.indirect_hosts(now_ms)}
         return HostView(
             host=local.id,
             status=status,
@@ -534,6 +555,7 @@ class Convergence:
             weights=local.rule_states.weights(),
             passing=tuple(local.rule_states.passing(slot) for slot in range(len(local.rules))),
             maps=adopted.agreement.maps if adopted else (),
+            broken_links=tuple(sorted(relayed | self._standby.broken_links())),
             stall_reports=negotiation.stall_reports(now_ms) if self._running else (),
         )
 

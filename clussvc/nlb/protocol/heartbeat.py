@@ -32,6 +32,9 @@ or tunnel. Every membership heartbeat is therefore also sent in a compact format
 signature, which earlier releases drop in the kernel. It has the same fixed fields, followed by the code, current map,
 idle map and weight of each slot in use. It omits the new and ready maps, which no receiver acts on.
 
+**Relaying.** A relayed heartbeat is a compact one with a feature bit. A relay request has its own signature, which
+release 0.3.0 and older drop in the kernel.
+
 **Maps.** A map word holds a bucket bitmap if the cluster has at most 64 buckets, and otherwise a 64-bit digest of the
 bitmap. The bitmaps are then sent in as many extended heartbeats as needed, in an item that analysers show as unknown. A
 receiver caches them and looks them up by digest. The idle and ready words are always bitmaps, if necessary of 60 groups
@@ -57,6 +60,7 @@ ETHERTYPE: Final = 0x886F
 MEMBERSHIP: Final = 0xC0DE01BF
 EXTENDED: Final = 0xC0DE01C0
 COMPACT: Final = 0xC0DE01C5
+RELAY_REQUEST: Final = 0xC0DE01C6
 VERSION: Final = 0x0204
 SLOTS: Final = RULES_MAX + 1
 """One slot per port rule, and one for the default rule."""
@@ -78,11 +82,15 @@ _MARK: Final = 0x314E4C43
 """The bytes CLN1, which mark this format in the first reserved word."""
 _RESTORES_BUCKETS: Final = 1
 """The feature bit for :attr:`MembershipHeartbeat.restores_buckets`."""
+_CAN_RELAY: Final = 2
+_RELAYED: Final = 4
 _CODE_BYTES: Final = 16
 _HEADER: Final = struct.Struct("<III4s4s")
 _MEMBERSHIP: Final = struct.Struct("<III4s4sHHHHIIII33I33Q33Q33Q33Q33I" + "IIQIIQIII" + "72s16s")
 _COMPACT: Final = struct.Struct("<III4s4sHHHHIIII" + "IIQIIQIII")
 _COMPACT_SLOT: Final = struct.Struct("<IQQB")
+_RELAY_REQUEST: Final = struct.Struct("<III4s4s" + "QQII16s")
+"""The common header, then boot, sequence number, missing hosts, relays and the authentication code."""
 _HEAD_FIELDS: Final = 13
 """Number of fields that precede the slots in the published format."""
 _EXTENDED: Final = struct.Struct("<BBHI" + "QIHH")
@@ -204,18 +212,27 @@ class MembershipHeartbeat:
     buckets: int = 60
     restores_buckets: bool = False
     """Whether the sender gives a returning host its former buckets. Release 0.2.0 and older do not."""
+    can_relay: bool = False
+    """Whether the sender acts on relay requests. Release 0.3.0 and older do not."""
+    relayed: bool = False
+    """Whether this copy was sent by another host than ``host``."""
+
+    @property
+    def features(self) -> int:
+        """The encoded feature bits."""
+        return _RESTORES_BUCKETS * self.restores_buckets | _CAN_RELAY * self.can_relay | _RELAYED * self.relayed
 
 
 def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
     """Return the 1496-byte payload of the published format."""
-    members = sum(1 << (member - 1) for member in heartbeat.members)
+    members = _host_bits(heartbeat.members)
     body = _MEMBERSHIP.pack(
         MEMBERSHIP, VERSION, heartbeat.host, heartbeat.cluster, heartbeat.dip.packed,
         heartbeat.host, heartbeat.default_host, heartbeat.state, heartbeat.rules,
         heartbeat.host_code, heartbeat.packets & 0xFFFFFFFF, heartbeat.team.word, members,
         *heartbeat.codes, *heartbeat.current, *heartbeat.new, *heartbeat.idle, *heartbeat.ready, *heartbeat.weights,
         _MARK, heartbeat.generation, heartbeat.boot, heartbeat.seq, int(heartbeat.draining),
-        heartbeat.agreement, heartbeat.table_code, heartbeat.buckets, _RESTORES_BUCKETS * heartbeat.restores_buckets,
+        heartbeat.agreement, heartbeat.table_code, heartbeat.buckets, heartbeat.features,
         b"", b"",
     )  # fmt: skip
     return _signed(body, key)
@@ -223,13 +240,13 @@ def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
 
 def encode_compact(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
     """Return the payload of the compact format."""
-    members = sum(1 << (member - 1) for member in heartbeat.members)
+    members = _host_bits(heartbeat.members)
     head = _COMPACT.pack(
         COMPACT, VERSION, heartbeat.host, heartbeat.cluster, heartbeat.dip.packed,
         heartbeat.host, heartbeat.default_host, heartbeat.state, heartbeat.rules,
         heartbeat.host_code, heartbeat.packets & 0xFFFFFFFF, heartbeat.team.word, members,
         _MARK, heartbeat.generation, heartbeat.boot, heartbeat.seq, int(heartbeat.draining),
-        heartbeat.agreement, heartbeat.table_code, heartbeat.buckets, _RESTORES_BUCKETS * heartbeat.restores_buckets,
+        heartbeat.agreement, heartbeat.table_code, heartbeat.buckets, heartbeat.features,
     )  # fmt: skip
     slots = (
         _COMPACT_SLOT.pack(
@@ -259,9 +276,13 @@ def decode_compact(payload: bytes, key: bytes, cluster: bytes) -> MembershipHear
     return message if isinstance(message, FrameRefusal) or message.rules == slots - 1 else FrameRefusal.VALUES
 
 
-def decode_any(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbeat | HostName | MapPart | FrameRefusal:
+def decode_any(
+    payload: bytes, key: bytes, cluster: bytes
+) -> MembershipHeartbeat | HostName | MapPart | RelayRequest | FrameRefusal:
     """Decode a payload according to its signature. Never raises."""
     signature = int.from_bytes(payload[:4], "little")
+    if signature == RELAY_REQUEST:
+        return _decode_relay_request(payload, key, cluster)
     if signature == EXTENDED:
         return decode_extended(payload, key, cluster)
     return (decode_compact if signature == COMPACT else decode)(payload, key, cluster)
@@ -327,12 +348,55 @@ def _heartbeat_of(fields: Sequence[Any]) -> MembershipHeartbeat | FrameRefusal:
         table_code=table_code,
         buckets=buckets,
         restores_buckets=bool(features & _RESTORES_BUCKETS),
+        can_relay=bool(features & _CAN_RELAY),
+        relayed=bool(features & _RELAYED),
     )
+
+
+def _host_bits(hosts: frozenset[HostId]) -> int:
+    return sum(1 << (host - 1) for host in hosts)
 
 
 @lru_cache(maxsize=64)
 def _members(bits: int) -> frozenset[HostId]:
     return frozenset(HostId(number + 1) for number in range(HOSTS_MAX) if bits >> number & 1)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RelayRequest:
+    """A host's request to repeat the heartbeats that do not reach it directly (see :mod:`.relay`)."""
+
+    host: HostId
+    cluster: bytes
+    boot: int
+    seq: int
+    missing: frozenset[HostId]
+    relays: frozenset[HostId]
+    """The hosts that it receives directly and that can relay."""
+
+
+def encode_relay_request(request: RelayRequest, key: bytes) -> bytes:
+    """Return the payload, which is long enough not to be padded by Ethernet."""
+    body = _RELAY_REQUEST.pack(
+        RELAY_REQUEST, VERSION, request.host, request.cluster, NO_ADDRESS.packed,
+        request.boot, request.seq, _host_bits(request.missing), _host_bits(request.relays), b"",
+    )  # fmt: skip
+    return _signed(body, key)
+
+
+def _decode_relay_request(payload: bytes, key: bytes, cluster: bytes) -> RelayRequest | FrameRefusal:
+    if len(payload) != _RELAY_REQUEST.size:
+        return FrameRefusal.LENGTH
+    _, version, host, address, _, boot, seq, missing, relays, _ = _RELAY_REQUEST.unpack(payload)
+    if address != cluster:
+        return FrameRefusal.FOREIGN
+    if not _is_signed(payload, key):
+        return FrameRefusal.FORGED
+    if version >> 8 != VERSION >> 8 or not 1 <= host <= HOSTS_MAX:
+        return FrameRefusal.VALUES
+    return RelayRequest(
+        host=HostId(host), cluster=cluster, boot=boot, seq=seq, missing=_members(missing), relays=_members(relays)
+    )
 
 
 # --- maps that do not fit into a word -------------------------------------------------------------------------------

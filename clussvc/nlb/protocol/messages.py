@@ -11,7 +11,7 @@ from clussvc.model.reports import Severity
 from clussvc.nlb.bucket_map import BucketMap
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters
 from clussvc.nlb.config.port_rule import PortRule
-from clussvc.nlb.protocol.heartbeat import FrameRefusal, HostName, MapPart, MembershipHeartbeat, TeamWord
+from clussvc.nlb.protocol.heartbeat import FrameRefusal, HostName, MapPart, MembershipHeartbeat, RelayRequest, TeamWord
 from clussvc.nlb.protocol.misconfiguration import Misconfiguration
 
 # --- events -----------------------------------------------------------------------------------------------------------
@@ -30,6 +30,13 @@ class MapsReceived:
     """An authenticated part of a host's maps arrived."""
 
     part: MapPart
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RelayRequested:
+    """An authenticated relay request arrived."""
+
+    request: RelayRequest
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -184,6 +191,7 @@ class TeamChanged:
 NlbEvent = (
     HeartbeatReceived
     | MapsReceived
+    | RelayRequested
     | NameReceived
     | HeartbeatRefused
     | NlbTick
@@ -252,6 +260,20 @@ class SendMaps:
     """Send the full bucket bitmaps, after the heartbeat that carries their digests."""
 
     part: MapPart
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SendRelayRequest:
+    """Send a relay request of this host, or pass on that of another."""
+
+    request: RelayRequest
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RelayHeartbeat:
+    """Send another host's heartbeat in the compact format. That does not renew the filter's deadman timer."""
+
+    heartbeat: MembershipHeartbeat
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -329,7 +351,7 @@ class LogEvent:
     severity: Severity = Severity.INFORMATION
 
 
-NlbAction = SendHeartbeat | SendMaps | SendBeacon | SendClaim | UseTable | LogEvent
+NlbAction = SendHeartbeat | SendMaps | SendRelayRequest | RelayHeartbeat | SendBeacon | SendClaim | UseTable | LogEvent
 
 
 # --- status views -----------------------------------------------------------------------------------------------------
@@ -389,5 +411,7 @@ class HostView:
     passing: tuple[RuleState, ...]
     maps: tuple[BucketMap, ...]
     """The adopted maps, for each rule and the default rule; empty if there are none."""
+    broken_links: tuple[tuple[HostId, HostId], ...] = ()
+    """The sender and receiver of each link from or to this host that is known to lose all heartbeats."""
     stall_reports: tuple[str, ...]
     """Sentences that name the hosts whose missing heartbeats have stalled convergence for a long time."""

@@ -42,6 +42,8 @@ class Negotiation:
         self.state = ConvergenceState.CONVERGING
         self.proposal: Agreement | None = None
         """The agreement that this host would adopt next, if one is being negotiated."""
+        self.admitted: frozenset[HostId] = frozenset()
+        """The peers with which this host negotiates, even if it has no proposal yet."""
         self.because = "it has not been started"
         """The cause of the state, or what the host is waiting for."""
         self.convergences = 0
@@ -77,6 +79,7 @@ class Negotiation:
     def withdraw(self) -> None:
         """Discard the proposal and all promises."""
         self.proposal = None
+        self.admitted = frozenset()
         self._promises.clear()
 
     def follow(self, heartbeat: MembershipHeartbeat, now_ms: int) -> None:
@@ -97,6 +100,7 @@ class Negotiation:
         selection = select_peers(
             local.comparable_heartbeat(), self._peers.live, rules=local.rules, may_take=local.handover.may_take
         )
+        self.admitted = frozenset(selection.others)
         self._recorder.set_findings(selection.findings, now_ms, lasting_ms=local.detection_ms)
         local.handover.yield_to(self._peers.all, local.known_maps)
         local.claim_former_buckets([peer.statement for peer in selection.others.values()])

@@ -76,7 +76,7 @@ class NlbHeartbeatSender:
             host_code=local.host_code,
             packets=self.packets,
             team=local.team,
-            members=agreement.members if agreement else frozenset({local.id}),
+            members=agreement.members if agreement else self._negotiation.admitted | {local.id},
             codes=local.rule_set.code_words,
             current=_row(mine.map_words),
             new=_row([map_word(bits, buckets) for bits in coming]),
@@ -91,6 +91,7 @@ class NlbHeartbeatSender:
             table_code=mine.table_code,
             buckets=buckets,
             restores_buckets=mine.restores_buckets,
+            can_relay=True,
         )
 
     def _map_part(self) -> MapPart:

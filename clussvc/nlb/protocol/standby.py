@@ -11,7 +11,7 @@ from clussvc.nlb.protocol.arbitration import REMEDY, REPEAT_MS, Arbiter, prevail
 from clussvc.nlb.protocol.history import EventRecorder, name_hosts
 from clussvc.nlb.protocol.isolation import IsolationDetector
 from clussvc.nlb.protocol.local_host import LocalHost
-from clussvc.nlb.protocol.messages import ArbitrationClaim, ClaimAnswered, ClaimVerdict, SendBeacon
+from clussvc.nlb.protocol.messages import ArbitrationClaim, ClaimAnswered, ClaimVerdict, SendBeacon, SendClaim
 from clussvc.nlb.protocol.participation import Participation
 from clussvc.nlb.protocol.peer_table import PeerTable
 
@@ -38,6 +38,9 @@ class Standby:
         self._participation = participation
         self._recorder = recorder
         self.arbiter = Arbiter()
+        self.ignored_by: frozenset[HostId] = frozenset()
+        """The hosts that this one receives, but cannot join because they do not receive it."""
+        self._challenge_ms: int | None = None
 
     @property
     def active(self) -> bool:
@@ -88,6 +91,34 @@ class Standby:
             claim = self._own_claim(now_ms, memory_ms=REPEAT_MS if self.active else self._local.detection_ms)
             self._recorder.emit(self.arbiter.send(host, claim, now_ms))
 
+    def challenge(self, now_ms: int) -> None:
+        """Send claims while this host cannot join, so that the serving hosts yield if this one has the better claim.
+
+        The verdicts are ignored: a host that grants the claim leaves, and an ordinary convergence follows.
+        """
+        local = self._local
+        ignoring = [peer.heartbeat for peer in self._peers.all if local.id not in peer.heartbeat.members]
+        if not ignoring or local.adopted is not None or self._recorder.findings:
+            self.ignored_by, self._challenge_ms = frozenset(), None
+        elif self._challenge_ms is None:
+            self._challenge_ms = now_ms + 2 * local.detection_ms
+        elif now_ms >= self._challenge_ms:
+            self._challenge_ms = now_ms + REPEAT_MS
+            self.ignored_by = frozenset(heartbeat.host for heartbeat in ignoring)
+            serving = {heartbeat.host for heartbeat in ignoring if heartbeat.generation} & self.arbiter.hosts
+            claim = self._own_claim(now_ms, memory_ms=REPEAT_MS)
+            for host in sorted(serving | self.missing_hosts()):
+                self._recorder.emit(SendClaim(to=host, ticket=0, claim=claim))
+
+    def broken_links(self) -> set[tuple[HostId, HostId]]:
+        """Return the sender and receiver of the lost heartbeats that keep this host from serving."""
+        me = self._local.id
+        if self.arbiter.standby_for is not None:
+            return {(self.arbiter.standby_for, me)}
+        if self._isolation.isolated:
+            return {(host, me) for host in self._isolation.expected_peers(me)}
+        return {(me, host) for host in self.ignored_by}
+
     @property
     def beacon_ms(self) -> int | None:
         """When the next beacon is due, or None if this host is not isolated."""
@@ -123,7 +154,7 @@ class Standby:
         """Report that this host is isolated, and withdraw the report when it serves again or is inactive."""
         if self._participation.inactive_reason() or (self._participation.running and converged):
             self.arbiter.loss_report = ""
-        elif self._isolation.isolated:
+        elif self._isolation.isolated or self.ignored_by:
             self._report_loss()
 
     def _own_claim(self, now_ms: int, *, memory_ms: int) -> ArbitrationClaim:
@@ -141,7 +172,8 @@ class Standby:
         )
 
     def _report_loss(self) -> None:
-        message = f"Host {self._local.id} takes no traffic: {self.isolation_reason()}. {REMEDY}"
+        reason = self.isolation_reason() or f"its heartbeats do not reach {name_hosts(self.ignored_by)}"
+        message = f"Host {self._local.id} takes no traffic: {reason}. {REMEDY}"
         if message != self.arbiter.loss_report:
             self.arbiter.loss_report = message
             self._recorder.log_event(0, "nlb.heartbeats_lost", message, Severity.ERROR)

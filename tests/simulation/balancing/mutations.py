@@ -21,7 +21,9 @@ from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.nlb.protocol.negotiation import Negotiation
 from clussvc.nlb.protocol.participation import Participation
 from clussvc.nlb.protocol.peer_table import PeerTable
+from clussvc.nlb.protocol.relay import HeartbeatRelay
 from clussvc.nlb.protocol.standby import Standby
+from tests.simulation.balancing.lasting import FIRST_LASTING_SEED
 from tests.simulation.balancing.runners import run_scenario
 from tests.simulation.balancing.scenario import FIRST_ARBITRATION_SEED, FIRST_STALL_SEED, RunResult, draw_scenario
 from tests.simulation.mutations.base import broken_by
@@ -50,6 +52,10 @@ def _takes_at_once(self: BucketHandover) -> tuple[int, ...]:
 
 def _nothing_dirty(self: BucketHandover, peers: object, *, unheard: bool) -> tuple[int, ...]:
     return (0,) * len(self.adopted.own) if self.adopted else ()
+
+
+def _keeps_request(self: HeartbeatRelay, request: heartbeat.RelayRequest, now_ms: int) -> None:
+    self._requests[request.host] = request, now_ms
 
 
 def _ignore_quorum(self: Convergence) -> str:
@@ -223,6 +229,46 @@ MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by((Participation, "inactive_reason", _ignore_suspension)),
         seeds_max=20,
         first_seed=FIRST_STALL_SEED,
+    ),
+    Mutation(
+        name="no relay",
+        description="No host repeats the heartbeats that another one misses.",
+        caught_as=frozenset({"served during a fault"}),
+        broken=broken_by((HeartbeatRelay, "relay_heartbeat", lambda *_: None)),
+        seeds_max=10,
+        first_seed=FIRST_LASTING_SEED + 8,
+    ),
+    Mutation(
+        name="maps not relayed",
+        description="Heartbeats are relayed without the bitmaps behind their digests.",
+        caught_as=frozenset({"served during a fault"}),
+        broken=broken_by((HeartbeatRelay, "relay_maps", lambda *_: None)),
+        seeds_max=200,
+        first_seed=FIRST_LASTING_SEED + 8,
+    ),
+    Mutation(
+        name="requests not passed on",
+        description="A relay request reaches only the hosts that receive its sender.",
+        caught_as=frozenset({"served during a fault"}),
+        broken=broken_by((HeartbeatRelay, "receive_request", _keeps_request)),
+        seeds_max=100,
+        first_seed=FIRST_LASTING_SEED + 8,
+    ),
+    Mutation(
+        name="no challenge",
+        description="A host that cannot join never claims the clients of one that cannot serve them.",
+        caught_as=frozenset({"served during a fault"}),
+        broken=broken_by((Standby, "challenge", lambda *_: None)),
+        seeds_max=100,
+        first_seed=FIRST_LASTING_SEED,
+    ),
+    Mutation(
+        name="relay not reported",
+        description="A host does not report that it depends on a relay.",
+        caught_as=frozenset({"fault reported"}),
+        broken=broken_by((HeartbeatRelay, "indirect_hosts", lambda *_: set())),
+        seeds_max=10,
+        first_seed=FIRST_LASTING_SEED + 8,
     ),
 )
 

@@ -24,11 +24,13 @@ from clussvc.nlb.protocol.heartbeat import (
     HostName,
     MapPart,
     MembershipHeartbeat,
+    RelayRequest,
     decode_any,
     encode,
     encode_compact,
     encode_maps,
     encode_name,
+    encode_relay_request,
 )
 from clussvc.nlb.protocol.messages import (
     ClaimAnswered,
@@ -45,11 +47,14 @@ from clussvc.nlb.protocol.messages import (
     NlbTick,
     OwnershipTable,
     QuorumChanged,
+    RelayHeartbeat,
+    RelayRequested,
     RuleState,
     SendBeacon,
     SendClaim,
     SendHeartbeat,
     SendMaps,
+    SendRelayRequest,
     UseTable,
 )
 
@@ -261,6 +266,10 @@ class Segment:
                 case SendMaps(part=part):
                     for payload in encode_maps(part, KEY):
                         self.broadcast(sim_host, payload)
+                case RelayHeartbeat(heartbeat=heartbeat):
+                    self.broadcast(sim_host, encode_compact(heartbeat, KEY))
+                case SendRelayRequest(request=request):
+                    self.broadcast(sim_host, encode_relay_request(request, KEY))
                 case SendBeacon():
                     name = HostName(
                         host=sim_host.host.host, cluster=ADDRESS.packed, dip=NO_ADDRESS, name="", boot=1, seq=1
@@ -383,6 +392,8 @@ class Segment:
                 self.post(sim_host, HeartbeatReceived(heartbeat=decoded, source=source))
             case MapPart():
                 self.post(sim_host, MapsReceived(part=decoded))
+            case RelayRequest():
+                self.post(sim_host, RelayRequested(request=decoded))
             case FrameRefusal():
                 self.refused += 1
                 self.post(sim_host, HeartbeatRefused(reason=decoded))
@@ -439,6 +450,6 @@ class Segment:
 
 
 @lru_cache(maxsize=512)
-def decode_frame(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | FrameRefusal:
+def decode_frame(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | RelayRequest | FrameRefusal:
     """Decode a payload. The result is the same on every host, so it is cached."""
     return decode_any(payload, KEY, ADDRESS.packed)

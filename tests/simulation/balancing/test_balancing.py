@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.nlb.protocol.messages import HostsOnline, NodesUp
+from tests.simulation.balancing.lasting import FIRST_LASTING_SEED, patterns
 from tests.simulation.balancing.mutations import MUTATIONS, detect, mutation_named
 from tests.simulation.balancing.runners import run_scenario
 from tests.simulation.balancing.scenario import (
@@ -42,6 +43,16 @@ def test_lost_heartbeats_never_let_two_hosts_accept_a_client(seed: int) -> None:
 @pytest.mark.parametrize("seed", range(FIRST_STALL_SEED, FIRST_STALL_SEED + 6))
 def test_stalls_keep_the_map_and_the_connections(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed)))
+
+
+@pytest.mark.parametrize("seed", [*range(FIRST_LASTING_SEED, FIRST_LASTING_SEED + 68, 13), 3_000_311, 3_000_539])
+def test_every_bucket_is_served_while_links_stay_broken(seed: int) -> None:
+    assert_passed(run_scenario(draw_scenario(seed)))
+
+
+def test_link_patterns_are_complete() -> None:
+    """There are 3, 16 and 218 directed graphs of these sizes, including the one without a cut."""
+    assert [2, 15, 217] == [sum(size == hosts for size, _ in patterns()) for hosts in (2, 3, 4)]
 
 
 def test_seed_determines_the_run() -> None:

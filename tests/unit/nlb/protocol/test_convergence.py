@@ -223,7 +223,7 @@ def test_isolated_host_leaves_instead_of_taking_all_buckets() -> None:
 
 
 def test_one_way_heartbeat_loss_is_reported() -> None:
-    """Hosts that receive from both report it once it is too long for lost frames. All keep the previous map."""
+    """If nothing is relayed, as on this wire, hosts that receive from both report it. All keep the previous map."""
     wire = settled(1, 2, 3)
     wire.lost = lambda sender, receiver, heartbeat: (sender, receiver) == (3, 1)
     wire.run(2_000)

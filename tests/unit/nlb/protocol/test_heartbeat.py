@@ -25,6 +25,7 @@ from clussvc.nlb.protocol.heartbeat import (
     HostName,
     MapPart,
     MembershipHeartbeat,
+    RelayRequest,
     TeamWord,
     all_groups,
     bits_of_groups,
@@ -35,6 +36,7 @@ from clussvc.nlb.protocol.heartbeat import (
     encode_compact,
     encode_maps,
     encode_name,
+    encode_relay_request,
     frame,
     group_bits,
     map_word,
@@ -311,3 +313,15 @@ def test_the_maps_of_the_largest_cluster_fit_into_the_smallest_mtu() -> None:
     part = MapPart(host=HostId(1), cluster=CLUSTER, dip=IPv4Address(0), boot=1, seq=1, buckets=BUCKETS_LARGE, bits=bits)
 
     assert max(map(len, encode_maps(part, KEY))) <= 1280
+
+
+def test_relay_request_survives_a_round_trip_but_no_damage() -> None:
+    missing, relays = frozenset({HostId(1), HostId(32)}), frozenset({HostId(3)})
+    request = RelayRequest(host=HostId(2), cluster=CLUSTER, boot=7, seq=9, missing=missing, relays=relays)
+    payload = encode_relay_request(request, KEY)
+
+    assert request == decode_any(payload, KEY, CLUSTER)
+    assert len(payload) >= 46, "Ethernet would pad it"
+    for at in range(len(payload)):
+        for damaged in (payload[:at], payload[:at] + bytes([payload[at] ^ 1]) + payload[at + 1 :]):
+            assert isinstance(decode_any(damaged, KEY, CLUSTER), FrameRefusal)
