@@ -31,6 +31,7 @@ from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions, miss
 
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"
+POSTGRESQL_PORT: Final = 5432
 CAUSES_MAX: Final = 4
 _PENDING_SETTINGS: Final = re.compile(r"a restart is pending to apply ([\w.]+(, [\w.]+)*)")
 """The part of a PostgreSQL primary's status that names the server settings which it could not reload."""
@@ -386,9 +387,18 @@ def _next_step(config: Config, service: Replication, replica: Replica) -> str:
     if wrong := _wrong_address(config, service):
         return wrong[1]
     return (
-        f"If it does not catch up, check the server, the disk and the network of {node}, or restart the replica: "
-        + command("res", resource.name, "/restart")
+        f"If it does not catch up, check {_channel(config, service, node)}, and the server and the disk of {node}, or"
+        f" restart the replica: {command('res', resource.name, '/restart')}"
     )
+
+
+def _channel(config: Config, service: Replication, node: str) -> str:
+    """Describe the connection through which the replica on a node replicates."""
+    owner = config.groups[service.primary.group].owned
+    port = service.properties.get("Port", POSTGRESQL_PORT if service.is_postgresql else None)
+    target = "the primary" if owner is None else config.node_name(owner)
+    detail = f"TCP port {port}, " if port else ""
+    return f"the replication connection from {node} to {target} ({detail}both directions, large packets too)"
 
 
 def pending_settings(replica: Replica) -> str:

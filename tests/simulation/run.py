@@ -356,6 +356,8 @@ class _ScenarioRunner:
         if database is not None:
             before = len(database.acknowledged)
             self._until(lambda: len(database.acknowledged) > before, lambda: "a commit")
+            self._wait_until_idle()
+            database.outlast_fault(self._factor)
         if self._scenario.layout is not None:
             sites.await_votes(world)
         self._wait_until_idle()

@@ -55,9 +55,15 @@ def commit_rule(mode: Durability, replicas: Names, agreed: SyncSet, proposed: Sy
 
 
 def eligible(mode: Durability, view: ReplicationView, excluded: Names) -> ReplicationView:
-    """Return the view in which excluded replicas, and asynchronous ones beyond the lag limit, count as lost."""
-    unwanted = excluded | view.lagging if mode.asynchronous else excluded
-    return replace(view, lost=view.lost | unwanted, streaming=view.streaming - unwanted)
+    """Return the view in which the replicas that must stay out of the synchronous set count as lost.
+
+    These are the excluded ones, asynchronous ones beyond the lag limit, and those on probation. A probation is waived
+    if commits wait for no replica, or if strict mode would block them without it.
+    """
+    is_waived = mode.asynchronous or len(view.streaming - view.on_probation - excluded) < mode.minimum
+    on_probation = frozenset() if is_waived else view.on_probation - excluded
+    unwanted = excluded | (view.lagging if mode.asynchronous else on_probation)
+    return replace(view, lost=view.lost | unwanted, streaming=view.streaming - unwanted, on_probation=on_probation)
 
 
 def next_step(

@@ -1,7 +1,7 @@
 """Replication lag and liveness of replicas, computed for :mod:`clussvc.resources.replicas.sync_set`.
 
 Commits wait for the synchronous replicas, so a disconnected replica counts as lost quickly. A connected replica that
-leaves writes unacknowledged counts as lost after a longer time. Both return to the synchronous set automatically.
+leaves writes unacknowledged counts as lost after a longer time. Both return after a :mod:`.probation`.
 
 This module is pure: the caller supplies the time and the WAL positions.
 """
@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.resources.durability import LAG_BYTES_MAX
+from clussvc.resources.replicas.probation import Probation
 from clussvc.resources.replicas.sync_set import Names, ReplicationView
 
 DISCONNECTED_TIMEOUT_MS: Final = 400
@@ -56,6 +57,11 @@ class ReplicaTracker:
         """For each replica, when it last made progress and what it had acknowledged by then."""
         self._applied: dict[str, tuple[int, int]] = {}
         """The same for its replay."""
+        self._probation = Probation()
+
+    def is_overdue(self, names: Names, now_ms: int) -> bool:
+        """Return whether any of these replicas may soon count as lost, so that the caller should poll more often."""
+        return any(now_ms - self._seen[name][0] > DISCONNECTED_TIMEOUT_MS // 2 for name in names & self._seen.keys())
 
     def restart_clock(self, now_ms: int) -> None:
         """Give the replicas that have not connected yet their usual time from now on."""
@@ -94,12 +100,21 @@ class ReplicaTracker:
             ):
                 lost.add(name)
         streaming = frozenset(near - lost)
+        on_probation = self._probation.update(
+            now_ms=now_ms,
+            written=written,
+            confirmed={name: confirmed[name] for name in streaming},
+            agreed=agreed,
+            lost=frozenset(lost),
+            stalled=frozenset(lost & confirmed.keys()),
+        )
         return ReplicationView(
             required=required,
             streaming=streaming,
             caught_up=frozenset(name for name in streaming if reached[name] >= mark),
             lost=frozenset(lost),
             lagging=frozenset(name for name, (_, at) in self._seen.items() if written - at > lag_bytes_max),
+            on_probation=on_probation,
         )
 
     def _replay_has_stalled(self, replica: ReplicaConnection, now_ms: int) -> bool:
@@ -128,6 +143,8 @@ class ReplicationProgress:
         self.connected: Names = frozenset()
         self.stalled: Names = frozenset()
         """The connected replicas that leave writes unacknowledged. The caller keeps it current."""
+        self.on_probation: Names = frozenset()
+        """The replicas that stream, but are not admitted to the synchronous set yet. The caller keeps it current."""
         self._recent: deque[tuple[int, int]] = deque(maxlen=SAMPLES_MAX)
         """The primary's latest positions, each with the last time at which it was still the newest."""
 

@@ -41,6 +41,8 @@ class ReplicationView:
     """Replicas that have not replicated for so long that commits should stop waiting for them."""
     lagging: Names = frozenset()
     """Replicas whose last known position is beyond the lag limit."""
+    on_probation: Names = frozenset()
+    """Streaming replicas that have yet to show that commits can wait for them (see :mod:`.probation`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

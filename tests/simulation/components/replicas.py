@@ -28,6 +28,11 @@ STEP_MS = 40
 REPLY_TIMEOUT_MS = 3_000
 SLOW_MS = (100, 1_500)
 """The range of durations for which a replica occasionally receives nothing."""
+LASTING_FAULTS = {"closed": (0, 1), "silent": (0, 1), "slow": (STEP_MS, 1_200), "lossy": (500, 1_600)}
+"""For each fault of the replication channel: for how long it works in each cycle, and the length of the cycle."""
+LASTING_MS = 5_000
+PAUSE_MS_MAX = 1_300
+"""How long such a fault may hold up commits."""
 MODES = {
     "all": Durability(),
     "any 1": Durability(count=1),
@@ -83,8 +88,41 @@ class SimDatabase:
         self._suspended: dict[int, _Primary] = {}
         self.acknowledged: list[tuple[int, int]] = []
         self.faults_enabled = True
+        self._lasting: dict[int, str] = {}
+        self._lasting_since_ms = 0
         world.behaviour.answered = self._answered
         self._step()
+
+    def outlast_fault(self, factor: int) -> None:
+        """Break the replication to some replicas of a healthy cluster, and check *commits continue* while that lasts.
+
+        Commits pause only briefly, and the replicas leave the synchronous set and do not return.
+        """
+        world = self._world
+        replicas = sorted(set(world.config.resources[self._resource].in_step) - self._primaries.keys())
+        if not replicas:
+            return
+        fault = self._rng.choice(sorted(LASTING_FAULTS))
+        self._lasting = dict.fromkeys(self._rng.sample(replicas, self._rng.randint(1, len(replicas))), fault)
+        self._lasting_since_ms = committed_ms = world.now_ms
+        remaining = set(self._lasting)
+        while world.now_ms < self._lasting_since_ms + LASTING_MS:
+            before = len(self.acknowledged)
+            world.run_for(STEP_MS)
+            committed_ms = world.now_ms if len(self.acknowledged) > before else committed_ms
+            if world.now_ms - committed_ms > PAUSE_MS_MAX * factor:
+                raise Violation("commits continue", f"commits wait for the replicas {self._lasting}")
+            in_sync = self._lasting.keys() & world.config.resources[self._resource].in_step
+            if returned := in_sync - remaining:
+                raise Violation("commits continue", f"the {fault} replicas {returned} return to the synchronous set")
+            remaining = in_sync
+        if remaining:
+            raise Violation("commits continue", f"the {fault} replicas {remaining} may still be promoted")
+
+    def _replicates(self, node) -> bool:
+        works_ms, cycle_ms = LASTING_FAULTS.get(self._lasting.get(node), (1, 1))
+        now_ms = self._world.now_ms
+        return now_ms >= self._slow_until_ms[node] and (now_ms - self._lasting_since_ms) % cycle_ms < works_ms
 
     def _step(self) -> None:
         world = self._world
@@ -176,6 +214,8 @@ class SimDatabase:
         self._applied[node] = len(mine)
         for other in self._standbys(node):
             name, theirs = world.config.node_name(other), self._data[other]
+            if self._lasting.get(other) == "closed":
+                continue
             held_by = self._upstream.get(other)
             if self._terms[other] > primary.term or (held_by != node and self._deposed.keys() & {node, held_by}):
                 continue
@@ -188,7 +228,7 @@ class SimDatabase:
                     theirs.clear()  # It may also be rebuilt.
             if self.faults_enabled and self._rng.random() < 0.02:
                 self._slow_until_ms[other] = world.now_ms + self._rng.randint(*SLOW_MS)
-            if world.now_ms >= self._slow_until_ms[other]:
+            if self._replicates(other):
                 theirs += mine[len(theirs) : len(theirs) + self._rng.randint(0, 60)]
             applied = None
             if self._name == "remote apply":

@@ -7,7 +7,7 @@ from dataclasses import replace
 from clussvc.global_update.checks import eligibility
 from clussvc.groups.planning import placement
 from clussvc.model.resources.durability import Durability
-from clussvc.resources.replicas import durability, read_quorum, sync_set
+from clussvc.resources.replicas import durability, probation, read_quorum, replica_lag, sync_set
 from clussvc.resources.replicas.durability import CommitRule, commit_rule, eligible
 from clussvc.resources.replicas.durability import next_step as next_durable_step
 from clussvc.resources.replicas.read_quorum import Verdict, decide
@@ -56,13 +56,13 @@ def _lowered_before_caught_up(primary, mode, agreed, proposed, rule, view):
     return next_durable_step(primary, mode, agreed, proposed, rule, view)
 
 
-def _mutation(name, description, *changes, mode="all"):
+def _mutation(name, description, *changes, mode="all", caught_as="commits"):
     draw = focused({"crash": 3.0, "isolation": 3.0, "failing resource": 1.0}, rate_per_s=0.7)
     return Mutation(
         name=name,
         breaks="commits",
         description=description,
-        caught_as=frozenset({"commits"}),
+        caught_as=frozenset({caught_as}),
         broken=broken_by(*changes),
         scenario=lambda seed: replace(draw(seed), copies=True, durability=mode),
         seeds_max=20,
@@ -143,6 +143,24 @@ REPLICA_MUTATIONS = (
         "With remote_apply, a replica is in sync once it has received the commits.",
         (ReplicaConnection, "reached", property(lambda replica: replica.confirmed)),
         mode="remote apply",
+    ),
+    _mutation(
+        "stalled replica awaited",
+        "Commits wait for a replica for as long as it is connected.",
+        (replica_lag, "STALLED_TIMEOUT_MS", 10**9),
+        caught_as="commits continue",
+    ),
+    _mutation(
+        "no probation",
+        "A lost replica returns to the synchronous set with its first acknowledgement.",
+        (probation.Probation, "update", lambda *_, **__: frozenset()),
+        caught_as="commits continue",
+    ),
+    _mutation(
+        "probation without back-off",
+        "A lost replica returns to the synchronous set after one round trip.",
+        (probation, "BACK_OFF_MS", (0,)),
+        caught_as="commits continue",
     ),
     _mutation(
         "exclusion ignored",

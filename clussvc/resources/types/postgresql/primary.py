@@ -108,6 +108,7 @@ class PostgreSQLPrimary(ResourceType):
         """In a standby cluster: the local replica, which is only watched."""
         self._pidfd = -1
         self._senders: dict[int, int | None] = {}
+        self._out_of_sync_senders: dict[int, int | None] = {}
         self._recovery: tuple[str, int] | None = None
         """The state of the crash recovery when the server last failed to answer."""
 
@@ -259,6 +260,7 @@ class PostgreSQLPrimary(ResourceType):
             session.query("checkpoint")
             if self._sync is not None:
                 self._sync.await_standbys(session)
+                self._out_of_sync_senders = {pid: started_at(pid) for pid in self._sync.out_of_sync_senders(session)}
             self._senders = blockers.logical_senders(session)
 
     def offline(self) -> None:
@@ -272,7 +274,10 @@ class PostgreSQLPrimary(ResourceType):
                 layout.mark_stopped(server)
                 os.kill(server, signal.SIGINT)
                 limit_ms = self.resource.pending_timeout_ms * 3 // 4
-                with blockers.ending_senders(self._senders):
+                with (
+                    blockers.ending_senders(self._senders),
+                    blockers.ending_senders(self._out_of_sync_senders, blockers.OUT_OF_SYNC_TIMEOUT_S),
+                ):
                     wait_for(
                         self.resource,
                         lambda: started_at(server) != self._record["started"] or only_archiver_remains(layout.data),

@@ -19,6 +19,8 @@ from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 POLL_INTERVAL_S: Final = 0.25
 """An ordinary promotion is over before the first poll."""
 SUBSCRIBER_TIMEOUT_S: Final = 2.0
+OUT_OF_SYNC_TIMEOUT_S: Final = 0.5
+SIGNAL_INTERVAL_S: Final = 0.05
 END_READERS: Final = """
 select pg_terminate_backend(pid) from pg_stat_activity
 where backend_type = 'client backend' and xact_start is not null and application_name <> 'clussvc'
@@ -70,22 +72,26 @@ def logical_senders(session: SqlSession) -> dict[int, int | None]:
 
 
 @contextlib.contextmanager
-def ending_senders(senders: dict[int, int | None]) -> Iterator[None]:
+def ending_senders(senders: dict[int, int | None], after_s: float = SUBSCRIBER_TIMEOUT_S) -> Iterator[None]:
     """End these WAL senders if the shutdown in the block is slow.
 
     They would wait without limit for a blocked subscriber, or for a replica that has just failed.
     """
+    done = threading.Event()
 
     def end() -> None:
-        for pid, started in senders.items():
-            if started is not None and started_at(pid) == started:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGTERM)
+        pause_s = after_s
+        # After the first signal, a sender can block while it writes its error message to a full socket.
+        while not done.wait(pause_s):
+            pause_s = SIGNAL_INTERVAL_S
+            for pid, started in senders.items():
+                if started is not None and started_at(pid) == started:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGTERM)
 
-    timer = threading.Timer(SUBSCRIBER_TIMEOUT_S, end)
     if senders:
-        timer.start()
+        threading.Thread(target=end, name="blocking senders", daemon=True).start()
     try:
         yield
     finally:
-        timer.cancel()
+        done.set()

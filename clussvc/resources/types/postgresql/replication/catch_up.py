@@ -37,6 +37,7 @@ class CatchUp:
     def __init__(self, resource: Resource, layout: ReplicaLayout, session: SqlSession, copies: Copies) -> None:
         self._resource, self._session, self._copies = resource, session, copies
         self._peers = {node: Peer(resource, layout, node) for node in copies.nodes - {resource.node_name}}
+        self._port = layout.port
         self._replay = Replay(layout)
         self._answers: dict[str, tuple[Lineage, bool] | None] = {}
         """The latest WAL end of each node, and whether it was detached. None if its latest query failed."""
@@ -127,7 +128,8 @@ class CatchUp:
         resource.raise_warning(
             "read-quorum",
             f"{resource.node_name} may lack commits, and waits for {needed} of these replicas:"
-            f" {', '.join(sorted(self._peers.keys() - counted))}. Start them, or accept the loss:"
+            f" {', '.join(sorted(self._peers.keys() - counted))}. Start them, let {resource.node_name} reach their"
+            f" TCP port {self._port}, or accept the loss:"
             f' cluster res "{resource.name}" /forceleader:{resource.node_name} /yes',
         )
 

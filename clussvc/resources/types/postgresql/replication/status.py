@@ -83,6 +83,8 @@ def describe_replica(node: str, timeline: int, progress: ReplicationProgress) ->
         state = NOT_STREAMING
     elif node in progress.stalled:
         state = "is connected but has stopped acknowledging WAL"
+    elif node in progress.on_probation:
+        state = f"streams timeline {timeline} on probation"
     else:
         state = f"streams timeline {timeline}"
     if node not in progress.replicas:

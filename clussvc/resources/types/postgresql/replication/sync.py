@@ -92,7 +92,15 @@ REPLAY_STATE: Final = f"""
 select application_name, flush_lsn - '0/0'::pg_lsn, replay_lsn - '0/0'::pg_lsn from pg_stat_replication
 where usename = '{ROLE}' and state = 'streaming' and flush_lsn is not null and replay_lsn is not null
 """  # noqa: S608
-PRIORITIES: Final = "select application_name, sync_priority from pg_stat_replication"
+PRIORITIES: Final = """
+select application_name, sync_priority from pg_stat_replication where state <> 'startup' or sync_priority > 0
+"""
+"""A sender that has not begun to stream has no priority yet, and reloads the settings before it begins. Behind a broken
+link it can stay in that state, so it is not waited for.
+"""
+TEST_WRITE: Final = "select txid_current()"
+"""Writes a commit record, so that a replica on probation has something to acknowledge in an idle database."""
+SENDERS: Final = f"select pid, application_name from pg_stat_replication where usename = '{ROLE}'"  # noqa: S608
 STREAMING: Final = "select application_name from pg_stat_replication where state = 'streaming'"
 
 
@@ -241,6 +249,13 @@ class SyncStandbyManager:
             if wanted <= {name for (name,) in session.query(STREAMING)} or self._stopping.wait(FAST_POLL_INTERVAL_S):
                 return
 
+    def out_of_sync_senders(self, session: SqlSession) -> list[int]:
+        """Return the WAL senders for which a shutdown need not wait, because their replicas cannot be promoted."""
+        if not self.has_sync_standby:
+            return []
+        awaited = {*self._counted, *self._alerts.excluded}  # An excluded replica may be promoted by force.
+        return [int(pid) for pid, name in session.query(SENDERS) if node_of(name) and node_of(name) not in awaited]
+
     def stop(self) -> None:
         """Stop the manager. A step in progress may still complete."""
         self._stopping.set()
@@ -299,13 +314,7 @@ class SyncStandbyManager:
                 self._status_at_s, self._recorded = 0.0, 0
                 fast_until_s = time.monotonic() + FAST_POLL_PERIOD_S
             try:
-                pause_s = (
-                    0.0
-                    if self._step()
-                    else POLL_INTERVAL_S
-                    if time.monotonic() > fast_until_s
-                    else FAST_POLL_INTERVAL_S
-                )
+                pause_s = 0.0 if self._step() else self._poll_interval_s(fast_until_s)
                 self._do_periodic_work(is_idle=bool(pause_s))
                 self._last_warning = ""
             except OSError as error:
@@ -326,10 +335,16 @@ class SyncStandbyManager:
                 self._observe(self.query("execute look"))
                 self._report()
 
+    def _poll_interval_s(self, fast_until_s: float) -> float:
+        is_urgent = time.monotonic() <= fast_until_s or self._followers.is_overdue(self._rule.replicas, _now_ms())
+        return FAST_POLL_INTERVAL_S if is_urgent else POLL_INTERVAL_S
+
     def _may_act(self) -> bool:
         return self._resource.may_serve and not self._resource.suspended
 
     def _do_periodic_work(self, *, is_idle: bool) -> None:
+        if is_idle and self._progress.on_probation:
+            self.query(TEST_WRITE)
         if self._rule.count > len(self._rule.replicas):
             self.query(END_EXCESS_COMMITS)
         if is_idle and time.monotonic() >= self._status_at_s:
@@ -462,9 +477,11 @@ class SyncStandbyManager:
             lag_bytes_max=self._mode.lag_bytes_max,
         )
         self._progress.stalled = seen.lost & self._progress.connected
+        view = eligible(self._mode, seen, frozenset(self._alerts.excluded))
+        self._progress.on_probation = view.on_probation
         self._alerts.check_sync(self._progress, self._agreed.nodes, self._timeline, _now_ms())
         self._alerts.check_commits(self._rule.count - len(self._rule.replicas), _now_ms())
-        return eligible(self._mode, seen, frozenset(self._alerts.excluded))
+        return view
 
     def _slots_for(self, replicas: Names) -> str:
         return ",".join(sorted(map(slot_of, replicas))) if uses_failover_slots(self._layout) else ""
