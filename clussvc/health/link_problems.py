@@ -25,6 +25,8 @@ def link_problems(situation: Situation) -> Iterator[Problem]:
         if view.node in cut.suspects and not view.heard.issuperset(cut.ends):
             cause += f"; {nodes[view.node].name} cannot see whether the other direction works"
             remedy += " Check the other direction too."
+        if view.holds_quorum and view.coordinator is None:
+            cause += "; there is no coordinator at present, so changes and failovers wait"
         yield Problem(
             code="link-failed",
             health=Health.DEGRADED,

@@ -74,7 +74,8 @@ def _not_current(situation: Situation) -> Problem:
     if repair and not view.tie:
         step = f"{repair} {step}" if missing or (tie and device) else repair
     elif hears_nobody and not view.tie:
-        step = f"If another node is running, incoming traffic may be blocked on {name}. {step}"
+        step = f"Otherwise, {step[0].lower()}{step[1:]}" if has_advice and not tie else step
+        step = f"If another node is running, incoming traffic may be blocked on {name}: check its firewall. {step}"
     return problem(
         code="no-quorum",
         health=Health.FAILED,
