@@ -201,6 +201,8 @@ nav:
           - decisions/packet-filter.md
           - decisions/restart-in-place.md
           - decisions/keys.md
+          - decisions/clocks.md
+          - decisions/releasing.md
           - decisions/heartbeats.md
           - decisions/short-heartbeats.md
           - decisions/secrets.md

@@ -13,7 +13,8 @@ from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.tags import tagged
 from clussvc.resources.monitor_pool import MonitorState, SavedMonitors
-from clussvc.resources.state_machine import LocalFailure, LocalResource, RestartBackoff
+from clussvc.resources.restart_policy import RestartBackoff
+from clussvc.resources.state_machine import LocalFailure, LocalResource
 
 LEASE_LEFT_MS: Final = 5_300
 """Minimum remaining lease time for starting an in-place restart. It takes a lease of 6 s to have this much."""

@@ -260,7 +260,7 @@ class ReplicaLayout:
 
 
 def _is_doomed(pid: int) -> bool:
-    """Return whether a process waits in the kernel with SIGKILL pending.
+    """Return whether a process has SIGKILL pending, and waits in the kernel or is freeing its memory.
 
     It never runs its own code again, so it cannot acknowledge a commit, and it can write only to this node's disk.
     """
@@ -269,7 +269,8 @@ def _is_doomed(pid: int) -> bool:
     except OSError:
         return False
     masks = re.findall(r"^(?:Sig|Shd)Pnd:\s+(\w+)", status, re.MULTILINE)
-    return "State:\tD" in status and any(int(mask, 16) >> (signal.SIGKILL - 1) & 1 for mask in masks)
+    in_kernel = "State:\tD" in status or "VmSize:" not in status
+    return in_kernel and any(int(mask, 16) >> (signal.SIGKILL - 1) & 1 for mask in masks)
 
 
 def slot_of(node: str) -> str:
