@@ -20,7 +20,7 @@ from clussvc.model.missing_votes import describe_missing_votes
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing, base_timing, disk_timing
-from clussvc.model.states import NodePhase
+from clussvc.model.states import HealthFault, NodePhase
 from clussvc.model.witness import Witness, WitnessTie
 from clussvc.quorum.device_access import QuorumAccess
 from clussvc.quorum.disk.arbitration import DEMANDS_DISK
@@ -61,7 +61,7 @@ class QuorumState:
         """The last SeekQuorumDisk action given to the quorum disk log."""
         self._loses_tie = False
         """Whether this owner of the quorum disk is cut off from a half that is preferred to its own."""
-        self._one_way_owners: Durations[NodeId] = Durations()
+        self._unfit_owners: Durations[NodeId] = Durations()
         self.access = QuorumAccess(context.node)
         self.witness = WitnessClient(context.node, context.now_ms)
         self._watched_witness: Witness | None = None
@@ -230,31 +230,40 @@ class QuorumState:
         evicted = disk.owns and config is not None and context.node in config.evicted
         if (disk.yields_to is not None or evicted) and holds_nothing:
             self.release_disk()
-        one_way = self._owner_is_one_way(links)
+        unfit_owner = self._owner_cannot_serve(links)
         wanted = (
             context.phase in (NodePhase.ASKING, NodePhase.MEMBER)
             and not disk.owns
             and (config is None or may_own_quorum_disk(config, context.node))
-            and (one_way or context.now_ms >= disk.suspects_at_ms(context.table))
+            and (unfit_owner or context.now_ms >= disk.suspects_at_ms(context.table))
         )
         if disk.owns and disk.yields_to is None:
             self._loses_tie = config is not None and self._other_half_is_preferred(config, disk.suspect_ms)
-        if disk.owns and (self._loses_tie or one_way):
+        if disk.owns and (self._loses_tie or unfit_owner):
             # An owner without client networks yields to a live node that asks for the disk.
             client_networks = 0
-        elif one_way and client_networks:
+        elif unfit_owner and client_networks:
             client_networks = DEMANDS_DISK
         if (wanted, client_networks) != (self._seeking.wanted, self._seeking.client_networks):
             self._seeking = SeekQuorumDisk(wanted=wanted, client_networks=client_networks)
             context.actions.append(self._seeking)
 
-    def _owner_is_one_way(self, links: LinkMatrix) -> bool:
-        """Return whether the disk's owner has only sent or only received for a lease, and so cannot serve clients."""
+    def _owner_cannot_serve(self, links: LinkMatrix) -> bool:
+        """Return whether the disk's owner has been unable to serve for a lease.
+
+        It only sends or only receives, or it cannot write its data directory and cannot pass the log to this node.
+        """
         context, owners = self._context, []
-        if links.no_heartbeats and self.disk is not None:
+        if not links.intact and self.disk is not None:
             owners = [context.node] if self.disk.owns else [node for node, each in links.heard.items() if each.grants]
-        self._one_way_owners.update(filter(links.is_one_way, owners), context.now_ms)
-        return bool(self._one_way_owners.lasting(context.timing.lease_ms, context.now_ms))
+        unfit = set(filter(links.is_one_way, owners))
+        if owners:
+            unlinked = set(owners) - links.linked(context.node)
+            unfit |= {
+                node for node in unlinked if links.heard[node].fault in (HealthFault.UNWRITABLE, HealthFault.STUCK)
+            }
+        self._unfit_owners.update(unfit, context.now_ms)
+        return bool(self._unfit_owners.lasting(context.timing.lease_ms, context.now_ms))
 
     def _other_half_is_preferred(self, config: Config, suspect_ms: int) -> bool:
         """Return whether exactly half of the nodes that are up have fallen silent, and outrank this half."""

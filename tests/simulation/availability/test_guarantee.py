@@ -151,6 +151,10 @@ def test_every_link_pattern_of_three_nodes(case):
     assert (outcome.outage_ms is not None) == (len({frozenset(direction) for direction in case.cut}) < 3)
 
 
+def test_an_owner_of_the_quorum_disk_that_can_neither_write_nor_connect_is_replaced():
+    endure(Case(nodes=3, quorum="disk-leases", no_tcp=both_ways((1, 2), (1, 3)), full_disks=(1,)))
+
+
 def test_the_patterns_are_all_graphs_with_one_distinguished_node():
     """These are the known numbers of rooted directed and undirected graphs, without the one that has no cut."""
     assert [len(patterns(nodes, two_way=nodes == 5)) + 1 for nodes in (2, 3, 4, 5)] == [4, 36, 752, 90]
