@@ -48,6 +48,8 @@ class HealthSupervisor:
         self.own = NodeHealth(context.node, probe)
         self.links = LinkSupervisor(context, quorum)
         self.diagnosis = LinkDiagnosis()
+        self._silent_until_ms = context.now_ms
+        """Until when peers may still report the heartbeats that this node has suppressed as missing."""
         self._history = LinkHistory()
         self._events: deque[ReportNodeFault] = deque()
         self._request: RequestId | None = None
@@ -144,9 +146,12 @@ class HealthSupervisor:
 
     @property
     def link_faults(self) -> tuple[LinkFault, ...]:
-        """The link faults to show. A node without a log sends no heartbeats, which is no fault of its links."""
+        """The link faults to show. Heartbeats that this node does not send are no fault of its links."""
         timing = self._context.timing
         faults = () if self.lost_log else self.links.faults(max(SHOW_AFTER_MS, settle_ms(timing)))
+        if self._context.now_ms < self._silent_until_ms:
+            unsent = Channel.HEARTBEATS, self._context.node
+            faults = tuple(fault for fault in faults if (fault.channel, fault.sender) != unsent)
         # A killed service refuses connections at once, but counts as running until its heartbeats are missed.
         missed_ms = lost_after_ms(timing) + 2 * timing.heartbeat_interval_ms
         return tuple(fault for fault in faults if fault.channel is Channel.HEARTBEATS or fault.duration_ms > missed_ms)
@@ -170,6 +175,8 @@ class HealthSupervisor:
 
         The coordinator reports to the event history where it can. A node that is not a member uses its service log.
         """
+        if self.suppresses_heartbeats:
+            self._silent_until_ms = self._context.now_ms + SHOW_AFTER_MS + settle_ms(self._context.timing)
         context, probe, links = self._context, self.own.probe, self.link_faults
         labels = {peer: NodeLabel(name=each.name, port=each.port) for peer, each in self._network.peers.items()}
         me = context.member

@@ -158,3 +158,15 @@ def test_a_node_that_leaves_and_returns_has_no_link_fault(timing, fault, repair)
                     codes = {each.code for each in status(world, machine.name).problems}
                     assert codes.isdisjoint({"link-failed", "node-excluded"})
         assert [] == [each for each in events(world) if "link" in each]
+
+
+def test_a_node_that_suppresses_its_heartbeats_blames_no_link():
+    with World(nodes=4, seed=1, timing=LAN, log="raft", newest=True) as world:
+        world.form()
+        world.choose_witness()
+        machine = world.nodes[max(world.nodes.keys() - {world.leader})]
+        machine.disk.full = True
+        world.run_until(lambda: machine.core._health.suppresses_heartbeats)
+        world.run_for(3_000)
+
+        assert () == status(world, machine.name).view.links
