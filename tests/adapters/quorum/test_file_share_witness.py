@@ -225,7 +225,7 @@ def test_the_worker_answers_queries_and_checks_the_share(witness: Witness) -> No
     inbox: queue.Queue[Event] = queue.Queue()
     keeper = WitnessManager(CLUSTER, writer(1), inbox.put)
     keeper.watch(witness)
-    assert inbox.get(timeout=30) == WitnessChecked(problem="")
+    assert inbox.get(timeout=30).problem == ""
     keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=None))
     assert inbox.get(timeout=30) == WitnessAnswered(version=7, decision=None)
     keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=N2))

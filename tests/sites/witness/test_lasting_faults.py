@@ -24,7 +24,7 @@ main(["witness", *sys.argv[1:]])
 def site(directory):
     with Lab(directory=directory, nodes=2) as lab, closing(witness_daemon.WitnessDaemon(lab)) as daemon:
         cluster = Cluster(lab)
-        cluster.form(None)
+        cluster.form("loopback")
         cluster.command("/quorum", *daemon.options("lab"))
         cluster.create_web_group(failback=False)
         yield cluster, daemon
@@ -44,12 +44,15 @@ def wait_alone(cluster, winner):
     cluster.wait_group(winner.name, on=winner)
 
 
-def test_a_node_that_receives_nothing_loses(pair):
+@pytest.mark.parametrize("role", ["standby", "owner"])
+def test_a_node_that_receives_nothing_loses(pair, role):
     owner, standby = owner_and_standby(pair)
+    deaf, healthy = (owner, standby) if role == "owner" else (standby, owner)
 
-    pair.lab.drop(("any", standby))
+    pair.lab.drop(("any", deaf))
 
-    wait_alone(pair, owner)
+    wait_alone(pair, healthy)
+    pair.wait_nodes({healthy.name: "Up", deaf.name: "Down"}, on=healthy)
 
 
 def test_the_loser_reports_the_decision(pair):
