@@ -16,13 +16,13 @@ from clussvc.core.quorum import QuorumState
 from clussvc.global_update.updates import Batch, CreateCluster, Update
 from clussvc.groups.planning.coordinator import Coordination, coordinate
 from clussvc.groups.planning.failback_delay import UptimeTracker
-from clussvc.groups.planning.failover_delay import DownTimers, fencing_delay_ms
+from clussvc.groups.planning.failover_delay import DownTimers
 from clussvc.groups.planning.maintenance_timers import MaintenanceTimers
 from clussvc.groups.planning.replanning import ReplanTrigger
 from clussvc.groups.planning.start_timeout import StartTimeouts
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import is_fenced_when_lost
-from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, still_fenced_nodes
+from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down, fencing_delay_ms, still_fenced_nodes
 from clussvc.membership.rate_limit import RateLimiter
 from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config

@@ -53,7 +53,7 @@ def lost_peer(config: Config, view: LiveView) -> Node | None:
         return None
     peer = view.peers.get(others[0].id)
     silent = peer is None or peer.silent_ms is None or peer.silent_ms > config.timing.lease_ms
-    return others[0] if silent else None
+    return others[0] if silent or view.tie else None
 
 
 def survivor_advice(config: Config, view: LiveView, peer: Node) -> str:

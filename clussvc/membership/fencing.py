@@ -42,7 +42,6 @@ from clussvc.global_update.updates import (
     NodeFenced,
     Update,
 )
-from clussvc.groups.planning.failover_delay import fencing_delay_ms
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import disabled_devices, fence_levels, is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
@@ -53,7 +52,7 @@ from clussvc.membership.regroup import (
     requests_readmission,
     waiting_ms,
 )
-from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.config import Config, FenceDevice, Node, failover_delay_ms
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
 
@@ -87,6 +86,19 @@ class FenceOrder:
     reason: str
     breaks_tie: bool = False
     """Whether the order is to gain quorum. It then needs none, but only a device that cuts the power may be used."""
+
+
+def fencing_delay_ms(config: Config, node: NodeId) -> int:
+    """Return how long a silent node with fence devices is spared: the shortest delay of the groups that it runs.
+
+    Fencing ends all groups of the node, so they cannot wait separately.
+    """
+    running = (
+        group
+        for group in config.groups_owned_by(node)
+        if any(each.persistent_state for each in config.resources_of(group.id))
+    )
+    return min(map(failover_delay_ms, running), default=0)
 
 
 def patience_ms(config: Config, node: NodeId) -> int:

@@ -37,6 +37,8 @@ DEFAULT_PRIORITY = 2_000
 
 AUTOMATIC_DELAY = -1
 """The stored value of ``FailoverDelay=auto``."""
+AUTOMATIC_DELAY_MS_MAX = 120_000
+"""The longest wait under ``FailoverDelay=auto``."""
 
 PING_TARGETS = "PingTargets"
 """The private network property that lists the addresses a node must be able to ping on that network."""
@@ -816,3 +818,10 @@ def failback_window_open(group: Group, local_hour: int) -> bool:
     if start < end:
         return start <= local_hour < end
     return local_hour >= start or local_hour < end
+
+
+def failover_delay_ms(group: Group) -> int:
+    """Return the group's FailoverDelay. ``auto`` is the duration of its last start, or 0 until one was measured."""
+    if group.failover_delay_s == AUTOMATIC_DELAY:
+        return min(group.start_ms, AUTOMATIC_DELAY_MS_MAX)
+    return group.failover_delay_s * 1_000

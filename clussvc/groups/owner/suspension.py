@@ -10,8 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.global_update.instances import primary_resource_of, replicas_of
-from clussvc.groups.planning.failover_delay import AUTOMATIC_DELAY_MS_MAX
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
+from clussvc.model.config import AUTOMATIC_DELAY, AUTOMATIC_DELAY_MS_MAX, Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState

@@ -8,18 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Node
+from clussvc.model.config import Config, Group, Node, failover_delay_ms
 from clussvc.model.ids import NodeId
-
-AUTOMATIC_DELAY_MS_MAX = 120_000
-"""The longest wait under ``FailoverDelay=auto``."""
-
-
-def failover_delay_ms(group: Group) -> int:
-    """Return the group's FailoverDelay. ``auto`` is the duration of its last start, or 0 until one was measured."""
-    if group.failover_delay_s == AUTOMATIC_DELAY:
-        return min(group.start_ms, AUTOMATIC_DELAY_MS_MAX)
-    return group.failover_delay_s * 1_000
 
 
 def describe_delay(group: Group) -> str:
@@ -43,19 +33,6 @@ def remaining_delay_ms(config: Config, group: Group, down_ms: Mapping[NodeId, in
     if owner is None or owner.up or owner.evicting or group.move is not None:
         return 0
     return max(0, failover_delay_ms(group) - down_ms.get(owner.id, 0))
-
-
-def fencing_delay_ms(config: Config, node: NodeId) -> int:
-    """Return how long a silent node with fence devices is spared: the shortest delay of the groups that it runs.
-
-    Fencing ends all groups of the node, so they cannot wait separately.
-    """
-    running = (
-        group
-        for group in config.groups_owned_by(node)
-        if any(each.persistent_state for each in config.resources_of(group.id))
-    )
-    return min(map(failover_delay_ms, running), default=0)
 
 
 class DownTimers:

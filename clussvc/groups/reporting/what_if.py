@@ -32,7 +32,7 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.groups.owner.unproven import describe_unproven
-from clussvc.groups.planning.failover_delay import describe_delay, failover_delay_ms
+from clussvc.groups.planning.failover_delay import describe_delay
 from clussvc.groups.planning.failover_policy import failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import NO_CANDIDATE
@@ -42,7 +42,7 @@ from clussvc.groups.reporting.conditional import conditional
 from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.regroup import next_eviction
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config, Group, Node, Resource, failover_delay_ms
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause, ResourceState

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 from clussvc.global_update.updates import SetGroupProperties
+from clussvc.health.model import Situation
+from clussvc.health.node_problems import quorum_problems
 from tests.simulation.faults.tie_fencing import choose_fencing
 from tests.simulation.ties.test_fencing import power_cycles, roles
 from tests.simulation.ties.test_witness import create, voting
@@ -42,6 +44,10 @@ def test_a_node_that_receives_nothing_loses(two: World, busy_is_deaf: bool, busy
     deaf, other = (busy, idle) if busy_is_deaf else (idle, busy)
     two.restarts = True
     two.cut_one_way(other, deaf)
+    two.run_for(2_000)
+    machine = two.node(other)
+    situation = Situation(config=machine.config, view=machine.core.view(machine.clock.now_ms), now_ms=0)
+    assert any("will be fenced" in problem.cause for problem in quorum_problems(situation))
     two.run_until(lambda: voting(two) == {other} and two.online_on(group) == other, limit_ms=12_000)
     two.run_for(15_000)
 
