@@ -51,6 +51,8 @@ class LinkSupervisor:
         self._connections = FailingConnections()
         self._probation = Probation()
         self._observed_ms = self._decided_ms = self._padded_ms = context.now_ms
+        self._tried: set[NodeId] = set()
+        """The successors that this node has named since heartbeats began to be lost in their present pattern."""
         self._resigned_ms: int | None = None
         self._faults: Durations[tuple[Channel, NodeId, NodeId]] = Durations()
         self._restart_timers()
@@ -75,7 +77,10 @@ class LinkSupervisor:
         if unconnected or self._unconnected:
             unconnected = self._watch_connections(unconnected)
         self._observed_ms, self._unconnected = now_ms, unconnected
-        links = self.matrix = observe_links(context.node, context.table, unconnected, context.timing, now_ms)
+        links = observe_links(context.node, context.table, unconnected, context.timing, now_ms)
+        if links.no_heartbeats != self.matrix.no_heartbeats:
+            self._tried.clear()
+        self.matrix = links
         if not links.intact or self._faults.since_ms or self.unfit or self.stranded:
             faults = [(Channel.HEARTBEATS, *direction) for direction in sorted(links.no_heartbeats)]
             faults += [(Channel.CONNECTION, *direction) for direction in sorted(links.no_connection)]
@@ -91,7 +96,7 @@ class LinkSupervisor:
         """Return the connections that fail. While one keeps failing, all must prove that they carry large packets."""
         context = self._context
         peers = self.matrix.exchanging(context.node) - {context.node}
-        failing = self._connections.update(errors, peers, context.now_ms)
+        failing = self._connections.update(errors, self.matrix.heard.keys(), peers, context.now_ms)
         if self._connections.relapsed and context.now_ms - self._padded_ms >= PADDING_INTERVAL_MS:
             self._padded_ms = context.now_ms
             context.actions.append(SendPadding(peers=tuple(sorted(peers))))
@@ -149,6 +154,9 @@ class LinkSupervisor:
             if member.id == context.node or (member.up and intact and not denied):
                 continue
             flags = 0 if intact else links.flags(context.node, member.id)
+            heartbeat = links.heard.get(member.id) if member.up and links.no_heartbeats else None
+            if heartbeat is not None and heartbeat.phase is NodePhase.ASKING:
+                flags |= NoteFlag.RELEASED
             if member.up and member.id in denied:
                 flags |= NoteFlag.WITHHELD | NoteFlag.EXCLUDED * context.leader.here
                 self._probation.excluded(member.id, member.incarnation, context.now_ms)
@@ -203,12 +211,14 @@ class LinkSupervisor:
         """Discard the coordinator's decisions and timers."""
         self.excluded, self._denied = {}, frozenset()
         self._handover_from_ms: int | None = None
+        self._resigning_until_ms = 0
+        """On a slow disk, the log takes a while to confirm a resignation."""
         self._idle: Durations[NodeId] = Durations()
 
     def coordinate(self, config: Config, *, healthy: bool, spared: Set[NodeId]) -> None:
         """As the leader of the log, resign or choose the members to exclude. The ``spared`` get more time."""
         context, links = self._context, self.matrix
-        if self._decided_ms == self._observed_ms:
+        if self._decided_ms == self._observed_ms or context.now_ms < self._resigning_until_ms:
             return
         self._decided_ms, self.excluded, self._denied = self._observed_ms, {}, frozenset()
         has_quorum = self._quorum.until_ms() > context.now_ms
@@ -236,7 +246,10 @@ class LinkSupervisor:
     def _hand_over(self, config: Config, has_quorum: bool) -> bool:
         """Resign if that is due. Return whether exclusions must wait for a handover."""
         context, now_ms = self._context, self._context.now_ms
-        handover = find_handover(config, self.matrix, context.node, self._is_quorum)
+        # Raft replaces a leader whose disk is slower than the others'.
+        slow = context.leader.slow_disks.keys()
+        doubtful = self._tried | (slow if config.voters - slow else set())
+        handover = find_handover(config, self.matrix, context.node, self._is_quorum, doubtful)
         if handover is None or (handover.successor is None and has_quorum):
             self._handover_from_ms = None
             return False
@@ -246,6 +259,9 @@ class LinkSupervisor:
         rested = self._resigned_ms is None or now_ms - self._resigned_ms >= handover.pause_ms
         if waited_ms >= handover.wait_ms and rested:
             self._resigned_ms, self._handover_from_ms = now_ms, None
+            if handover.successor is not None and self.matrix.no_heartbeats:
+                self._tried.add(handover.successor)
+            self._resigning_until_ms = now_ms + withdraw_after_ms(context.timing)
             context.actions.append(ResignLeadership(successor=handover.successor))
             successor = config.node_name(handover.successor) if handover.successor is not None else "another node"
             because = self._describe(config, context.node) or "it receives too few heartbeats"

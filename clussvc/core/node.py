@@ -288,7 +288,8 @@ class NodeCore:
                     silent_ms=context.table.silent_ms(peer, now_ms),
                     lease_ms=max(0, quorum.lease_from_ms(peer) - now_ms),
                     problem=self._health.diagnosis.problems.get(peer, ""),
-                    released=self._outages.has_released(peer, now_ms),
+                    released=self._outages.has_released(peer, now_ms)
+                    or self._health.links.matrix.is_reported_released(peer),
                     cleaning_up=self._outages.is_cleaning_up(peer, now_ms),
                     missing=context.table.is_missing(peer, now_ms),
                     tcp_only=peer in self._health.diagnosis.tcp_only,

@@ -84,6 +84,8 @@ class NoteFlag(IntFlag):
     CONNECTION_IN = 32
     """The peer's TCP connection to the sender fails."""
     CONNECTION_OUT = 64
+    RELEASED = 128
+    """The peer says that it runs nothing. This is for the status of nodes that do not hear it, and proves nothing."""
 
 
 class PeerNote(NamedTuple):

@@ -42,11 +42,11 @@ _HEALTHY_MEMBER = NodePhase.MEMBER, HealthFault.NONE
 def declare_down(
     config: Config,
     table: HeartbeatTable,
+    excluded: Mapping[NodeId, str] | None = None,
     *,
     node: NodeId,
     failure_quorum: FailureQuorum,
     now_ms: int,
-    excluded: Mapping[NodeId, str] | None = None,
 ) -> tuple[NodeDown, ...]:
     """Return a NodeDown for each node that is proven down.
 

@@ -170,7 +170,8 @@ class WitnessClient:
             return None
         holds = until_ms > now_ms
         partition = self._partition(config, table, now_ms) if config.witness_open else config.voters
-        partition = stranded if stranded and config.witness_open else partition
+        stranded = stranded if config.witness_open and not goes_last else frozenset()
+        partition = stranded or partition
         is_tie = 2 * len(partition) == len(config.voters)
         drop = at_ms = None
         if self._node in config.nodes and is_non_voter(config.nodes[self._node]):

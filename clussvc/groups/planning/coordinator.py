@@ -78,19 +78,15 @@ def coordinate(
     """Decide what to propose next.
 
     - ``own_request``: this node's boot and attempt numbers while it is itself waiting to be admitted.
-    - ``fenced``: the updates that result from fencing.
     - ``reported_version``, ``decision``: this node's announced voters version, and the witness's decision if known.
-    - ``unfit``: the unhealthy nodes, each with the reason. They are neither admitted nor given groups.
-    - ``excluded``: the running nodes that cannot be members, each with the reason.
-    - ``unstarted``: the groups whose owners have not started anything.
+    - ``unfit``, ``excluded``: the nodes that are neither admitted nor given groups, or that must leave, with reasons.
+    - ``fenced``, ``unstarted``: the updates that result from fencing; the groups whose owners have started nothing.
     - ``uptime``, ``down_ms``: how long the nodes have been up or down, for FailbackDelay and FailoverDelay.
     - ``plan_due``: False skips the planner, which is unnecessary while the configuration is unchanged.
     """
-    unfit, excluded = unfit or {}, excluded or {}
+    unfit = unfit or {}
     admitted = regroup.admit(config, table, node=node, own=own_request, now_ms=now_ms, wall_ms=wall_ms)
-    failed = regroup.declare_down(
-        config, table, node=node, failure_quorum=failure_quorum, excluded=excluded, now_ms=now_ms
-    )
+    failed = regroup.declare_down(config, table, excluded, node=node, failure_quorum=failure_quorum, now_ms=now_ms)
     members: list[Update] = [
         *fenced,
         *(_with_health_fault(down, table, unfit) for down in failed),

@@ -61,6 +61,13 @@ class LinkMatrix:
             + NoteFlag.CONNECTION_OUT * ((node, peer) in self.no_connection)
         )
 
+    def is_reported_released(self, node: NodeId) -> bool:
+        """Return whether a peer passes on that a node, which is not heard here, runs nothing."""
+        if node in self.heard or node not in self.alive:
+            return False
+        notes = (note for heartbeat in self.heard.values() for note in heartbeat.notes)
+        return any(note.node == node and note.flags & NoteFlag.RELEASED for note in notes)
+
     def is_one_way(self, node: NodeId) -> bool:
         """Return whether the node only sends or only receives, while two other nodes have round trips.
 

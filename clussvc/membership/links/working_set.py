@@ -34,7 +34,7 @@ RETRY_HANDOVER_MS: Final = 300_000
 """The pause before another handover that would only let a node with failing connections rejoin."""
 
 RELAPSE_MS: Final = 3_000
-"""A connection that fails again within this time has not recovered until it has worked for this long."""
+"""A connection that fails for this long, or again within this time, must work for this long to have recovered."""
 
 PROBATION_MS: Final = 1_000
 PROBATION_MS_MAX: Final = 32_000
@@ -69,18 +69,22 @@ class FailingConnections:
     """This node's connections that fail. Where large packets are lost, each new one works only briefly."""
 
     def __init__(self) -> None:
-        self._failing: Set[NodeId] = frozenset()
+        self._failing: Durations[NodeId] = Durations()
         self._failed_ms: dict[NodeId, int] = {}
         self.relapsed: dict[NodeId, str] = {}
 
-    def update(self, errors: Mapping[NodeId, str], exchanging: Set[NodeId], now_ms: int) -> dict[NodeId, str]:
+    def update(
+        self, errors: Mapping[NodeId, str], heard: Set[NodeId], exchanging: Set[NodeId], now_ms: int
+    ) -> dict[NodeId, str]:
         """Return the failing connections and their errors. Only peers that exchange heartbeats can relapse."""
         recent = {
-            peer: at_ms for peer, at_ms in self._failed_ms.items() if peer in exchanging and now_ms - at_ms < RELAPSE_MS
+            peer: at_ms for peer, at_ms in self._failed_ms.items() if peer in heard and now_ms - at_ms < RELAPSE_MS
         }
-        again = {peer: error for peer, error in errors.items() if peer not in self._failing}
+        young = self._failing.since_ms.keys() - self._failing.lasting(RELAPSE_MS, now_ms)
+        again = {peer: error for peer, error in errors.items() if peer not in young}
         self.relapsed = {peer: error for peer, error in (self.relapsed | again).items() if peer in recent}
-        self._failing, self._failed_ms = errors.keys(), recent | dict.fromkeys(errors, now_ms)
+        self._failing.update(errors.keys() & exchanging, now_ms)
+        self._failed_ms = recent | dict.fromkeys(self._failing.since_ms, now_ms)
         return {**self.relapsed, **errors}
 
 
@@ -125,8 +129,13 @@ class Handover:
     """The time that must have passed since this node last resigned."""
 
 
-def find_handover(config: Config, links: LinkMatrix, node: NodeId, is_quorum: IsQuorum) -> Handover | None:
-    """Return the handover that the coordinator ``node`` should make. It keeps its role among equals."""
+def find_handover(
+    config: Config, links: LinkMatrix, node: NodeId, is_quorum: IsQuorum, doubtful: Set[NodeId]
+) -> Handover | None:
+    """Return the handover that the coordinator ``node`` should make. It keeps its role among equals.
+
+    The ``doubtful`` nodes are unlikely to win or keep the role. Only a coordinator without a quorum tries them.
+    """
     timing, own = config.timing, links.linked(node)
     members = {member.id for member in config.nodes.values() if member.up}
     slow_ms = withdraw_after_ms(timing)
@@ -140,6 +149,7 @@ def find_handover(config: Config, links: LinkMatrix, node: NodeId, is_quorum: Is
         for peer, heartbeat in links.heard.items()
         if peer in config.voters and not config.nodes[peer].stopping
         if heartbeat.fault not in (HealthFault.UNWRITABLE, HealthFault.STUCK)
+        if peer not in doubtful or not is_quorum(own)
         if heartbeat.level >= NOTES_LEVEL and len(heartbeat.notes) < NOTES_MAX
     )
     best = max([node, *candidates], key=rank)

@@ -162,7 +162,9 @@ class _Trial:
 
     def _has_hub(self) -> bool:
         case, config = self._case, self._world.config
-        if config.quorum.on_disk or case.crashed or case.full_disks or case.paused or case.no_large or case.no_tcp:
+        if config.quorum.on_disk or any(
+            (case.crashed, case.full_disks, case.slow_disks, case.paused, case.no_large, case.no_tcp)
+        ):
             return False
         linked = {node: {other for other in config.nodes if self._is_linked(node, other)} for node in config.nodes}
         leases = all(2 * len(others & config.voters) > len(config.voters) for others in linked.values())

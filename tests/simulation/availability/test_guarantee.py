@@ -52,7 +52,7 @@ def deaf_owner_is_replaced_as_fast_as_a_dead_one_and_not_fenced():
         world.run_until(lambda: world.online_on(group) in ("n1", "n3"), limit_ms=2 * world.timing.down_after_ms())
         world.run_for(8_000)
         assert world.node("n2").alive
-        assert "heartbeats from n1 and n3 do not reach n2" in world.config.nodes[2].down_because
+        assert "heartbeats from n1 and n3 to n2 are lost" in world.config.nodes[2].down_because
 
 
 def flapping_node_stays_out():
@@ -129,7 +129,7 @@ MUTATIONS = {
         partial(endure, Case(nodes=3, no_large=((2, 1), (2, 3)))),
     ),
     "a new connection counts as recovery": (
-        (FailingConnections, "update", lambda connections, errors, exchanging, now_ms: errors),
+        (FailingConnections, "update", lambda connections, errors, *_: errors),
         partial(endure, Case(nodes=3, no_large=((2, 1), (2, 3)))),
     ),
 }
@@ -153,6 +153,12 @@ def test_every_link_pattern_of_three_nodes(case):
 
 def test_an_owner_of_the_quorum_disk_that_can_neither_write_nor_connect_is_replaced():
     endure(Case(nodes=3, quorum="disk-leases", no_tcp=both_ways((1, 2), (1, 3)), full_disks=(1,)))
+
+
+@pytest.mark.parametrize("slow_disks", [(3,), (2, 3), (1, 2, 3)])
+@pytest.mark.parametrize("no_udp", [both_ways((1, 2)), ((2, 1), (3, 1))])
+def test_the_role_of_coordinator_does_not_circle_among_slow_disks(no_udp, slow_disks):
+    endure(Case(nodes=3, no_udp=no_udp, slow_disks=slow_disks))
 
 
 def test_the_patterns_are_all_graphs_with_one_distinguished_node():

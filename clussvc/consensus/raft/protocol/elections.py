@@ -26,8 +26,8 @@ FAST_ELECTION_STEP = 0.1
 The first node waits FAST_ELECTION_FIRST so that the others learn of it too. Each further node waits one step longer.
 """
 
-SUCCESSOR_STEPS = 4
-"""The head start of a named successor, in such steps."""
+SUCCESSOR_ROUNDS = 3
+"""The head start of a named successor is one election timeout, plus this many answers that wait for slow disks."""
 
 VOTING_SHARE = 0.5
 """The fraction of the minimum election timeout for which a new connection does not interrupt a running election."""
@@ -90,8 +90,8 @@ class Elections:
         self._fruitless = 0, 0
         """A commit index, and the number of elections that this node has taken part in without seeing it advance."""
         self._backoff_s = self._backoff_until_s = 0.0
-        self.successor: int | None = None
-        """The node that the last leader named when it resigned."""
+        self._named: tuple[int, float] | None = None
+        """The successor that the last leader named when it resigned, and the time."""
         self.reset_timer()
 
     # --- The current leader -------------------------------------------------------------------------------------------
@@ -113,7 +113,7 @@ class Elections:
     def leader_seen(self, leader: int, term: int) -> None:
         """Record a message from the leader."""
         self._leader_seen_s = self._link.now_s()
-        self._leader, self._leader_term, self.successor = leader, term, None
+        self._leader, self._leader_term, self._named = leader, term, None
         self.cancel()
         self.reset_timer()
 
@@ -121,7 +121,7 @@ class Elections:
         """Handle a change of the library's role."""
         link = self._link
         if new == LEADER:
-            self._leader, self._leader_term, self.successor = link.node_id, link.term, None
+            self._leader, self._leader_term, self._named = link.node_id, link.term, None
             link.campaigning = False
             for peer in sorted(link.other_members & link.reachable):
                 link.open(peer)
@@ -191,6 +191,8 @@ class Elections:
         self.reset_timer()
         self.deadline_s = max(self.deadline_s, before_s)
         self._await_outcome(VOTING_SHARE)
+        if self._successor() == self._link.node_id and not self._link.campaigning:
+            self._schedule_fast_election(self._settled_s)
 
     def voted(self) -> None:
         """Wait for the election in which this node has voted. From the third without a commit, the wait doubles."""
@@ -209,8 +211,7 @@ class Elections:
         """
         link = self._link
         turn = sum(1 for other in link.other_members - {self._leader} if other < link.node_id)
-        if self.successor is not None:
-            turn = 0 if self.successor == link.node_id else turn + SUCCESSOR_STEPS
+        turn = 0 if self._successor() == link.node_id else turn
         pause = min(FAST_ELECTION_FIRST + turn * FAST_ELECTION_STEP, 1.0)
         soon = max(from_s, link.now_s(), self._settled_s) + pause * link.settings.election_timeout_s
         self.deadline_s = min(self.deadline_s, soon)
@@ -240,13 +241,29 @@ class Elections:
 
     def _may_campaign(self) -> bool:
         """Return whether this node is a member that may stand for election. A learner's own vote must never count."""
-        return not self.must_wait_for_the_log() and self._is_member() and self._link.now_s() >= self._abstain_until_s
+        abstains = self._link.now_s() < self._abstain_until_s or self._successor() not in (None, self._link.node_id)
+        return not self.must_wait_for_the_log() and self._is_member() and not abstains
+
+    def successor_named(self, node_id: int) -> None:
+        """Leave the next election to this node for a while."""
+        self._named = node_id, self._link.now_s()
+
+    def _successor(self) -> int | None:
+        """Return the named successor while its head start lasts."""
+        if self._named is None:
+            return None
+        link, (node_id, named_s) = self._link, self._named
+        head_start_s = link.settings.election_timeout_s + SUCCESSOR_ROUNDS * link.syncs.allowance_s()
+        return node_id if link.now_s() < named_s + head_start_s else None
 
     def resign(self, successor: int | None) -> None:
         """Step down as the leader, and give the other members time to elect one of themselves."""
         link = self._link
-        self._abstain_until_s = link.now_s() + ABSTENTION_TIMEOUTS * link.settings.election_timeout_s
+        timeout_s = link.settings.election_timeout_s + link.syncs.allowance_s()
+        self._abstain_until_s = link.now_s() + ABSTENTION_TIMEOUTS * timeout_s
         self.adopt_term(link.node_id, link.term + 1)
+        if successor is not None:
+            self.successor_named(successor)
         for peer in sorted(link.other_members):
             if successor is not None:
                 link.queue_message(peer, wire.Successor(successor))
@@ -288,8 +305,8 @@ class Elections:
         granted = message.term > link.term and log_is_fresh and not self._refuses(sender, message.term)
         granted = granted and self._votes.may_vote_for(*position)
         # A request that has waited for a sync would disrupt the election or the commit that the sync was for.
-        granted = granted and link.now_s() >= self._settled_s
-        granted = granted and self._favours(sender, message.term)
+        granted = granted and (link.now_s() >= self._settled_s or sender == self._successor())
+        granted = granted and self._successor() in (None, sender) and self._favours(sender, message.term)
         link.queue_message(sender, wire.PreVoteReply(message.round, link.term, granted))
         if sender not in link.other_members or link.role == LEADER or self._votes.reverted:
             return

@@ -340,7 +340,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             case wire.VoteReply():
                 self._elections.receive_vote(sender, message)
             case wire.Successor():
-                self._elections.successor = message.node
+                self._elections.successor_named(message.node)
             case wire.NewerTerm():
                 self._elections.receive_newer_term(sender, message.term)
             case wire.ForwardRequest() | wire.ForwardReply():
