@@ -6,8 +6,8 @@ import contextlib
 import itertools
 import os
 import random
+import secrets
 import time
-import uuid
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
@@ -17,6 +17,7 @@ from benchmarks.faults.catalogue import FAULTS, LINKS, ROLES, Drop
 from benchmarks.faults.subjects import Answers, Entry, Subject, assign_roles, await_quiet_lease, lease_ms
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
+from cluster_cli.lab.drops import LARGE_BYTES
 from cluster_cli.lab.lab import Node, eventually
 
 GAP_S: Final = 0.3
@@ -25,6 +26,8 @@ STABLE_S: Final = 3.0
 """How long the service must run without an interruption before a trial ends."""
 REPORT_S: Final = 10.0
 """The time after a fault at which every node's status must name a broken link."""
+LARGE_HOLD_S: Final = 15.0
+"""How long the loss of large packets lasts at least for clussvc, which reacts later to it than to other faults."""
 CALL_TIMEOUT_S: Final = 2.0
 
 Row = dict[str, Any]
@@ -49,6 +52,7 @@ def run(subject: Subject, entry: Entry, fault: str, *, owner_coordinates: bool, 
     """Run a trial and return its results. The fault is still in place afterwards."""
     nodes = assign_roles(subject, owner_coordinates=owner_coordinates)
     is_partial = isinstance(FAULTS[fault], Drop)
+    limit_s = hold_s + entry.limit_s
     row: Row = {"roles": [node.name for node in nodes]}
     with subject.client() as answers, subject.watched() as spans:
         await_quiet_lease(subject)
@@ -60,10 +64,13 @@ def run(subject: Subject, entry: Entry, fault: str, *, owner_coordinates: bool, 
         fault_s = time.monotonic()
         FAULTS[fault](subject.lab, nodes)
         if subject.cluster is not None and is_partial:
+            if FAULTS[fault].only == "large":
+                _change(subject.group, nodes[0])  # An idle cluster may send no large packet.
+                hold_s = max(hold_s, LARGE_HOLD_S)
             _sleep_until(fault_s + REPORT_S)
             row |= _administer(subject.group, nodes, fault)
         _sleep_until(fault_s + max(hold_s, entry.watch_s if is_partial else STABLE_S))
-        while not (stable := _is_stable(answers, STABLE_S)) and time.monotonic() < fault_s + hold_s + entry.limit_s:
+        while not (stable := _is_stable(answers, STABLE_S)) and time.monotonic() < fault_s + limit_s:
             time.sleep(0.5)
         end_s = time.monotonic()
         silences = gaps(answers(), fault_s, end_s)
@@ -79,17 +86,17 @@ def run(subject: Subject, entry: Entry, fault: str, *, owner_coordinates: bool, 
     }
 
 
+def _change(group: str, node: Node) -> bool:
+    """Return whether a configuration change that needs a large packet commits through this node."""
+    values = [{"name": "Description", "text": secrets.token_urlsafe(LARGE_BYTES)[:LARGE_BYTES]}]
+    return _call(node, "Group", "set_properties", secrets.token_hex(16), group, values, []) is not None
+
+
 def _administer(group: str, nodes: Sequence[Node], fault: str) -> Row:
     """Read every node's status, and then try a configuration change through every node."""
-
-    def change(node: Node) -> bool:
-        request = uuid.uuid4().hex
-        values = [{"name": "Description", "text": request}]
-        return _call(node, "Group", "set_properties", request, group, values, []) is not None
-
     with ThreadPoolExecutor(len(nodes)) as threads:
         reports = list(threads.map(lambda node: _call(node, "Insight", "health") or {}, nodes))
-        commits = sum(threads.map(change, nodes))
+        commits = sum(threads.map(lambda node: _change(group, node), nodes))
     problems = {node.name: report.get("problems", []) for node, report in zip(nodes, reports, strict=True)}
     row = {"commits": commits, "problems": problems}
     if fault in LINKS:
