@@ -13,7 +13,7 @@ from clussvc.core.events import FenceFinished
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.core.quorum import QuorumState
-from clussvc.global_update.updates import Batch, CreateCluster, Update
+from clussvc.global_update.updates import Batch, CreateCluster, SetVoter, Update
 from clussvc.groups.planning.coordinator import Coordination, coordinate
 from clussvc.groups.planning.failback_delay import UptimeTracker
 from clussvc.groups.planning.failover_delay import DownTimers
@@ -113,8 +113,9 @@ class CoordinatorRole:
         if decided.planned:
             wait_ms = decided.next_wall_ms - context.wall_ms if decided.next_wall_ms is not None else None
             self._replanning.planned(config, wait_ms=wait_ms, now_ms=context.now_ms)
-        if decided.updates:
-            marked = self._fencing.with_pending_fences(config, context.table, decided.updates, context.now_ms)
+        allows = self._health.links.allows_vote_change
+        if updates := tuple(each for each in decided.updates if not isinstance(each, SetVoter) or allows(config, each)):
+            marked = self._fencing.with_pending_fences(config, context.table, updates, context.now_ms)
             context.propose("coordination", Batch(updates=marked))
         self._change_log_members(decided)
 
@@ -170,7 +171,8 @@ class CoordinatorRole:
         changes += [RemoveLogMember(node=each) for each in decided.remove_log_members]
         for change in changes:
             pause_ms = VIRTUAL_VOTER_PAUSE_MS if is_virtual_voter(change.node) else MEMBER_CHANGE_PAUSE_MS
-            if self._rate_limit.allow(change, self._context.now_ms, pause_ms=pause_ms):
+            allowed = self._health.links.allows_log_members(self._context.leader.members ^ {change.node})
+            if allowed and self._rate_limit.allow(change, self._context.now_ms, pause_ms=pause_ms):
                 self._context.actions.append(change)
 
     def _fence_nodes(self, config: Config) -> list[Update]:

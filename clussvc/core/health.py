@@ -93,15 +93,19 @@ class HealthSupervisor:
         longest_ms = context.config.longest_lease_ms if context.config is not None else 0
         return self.own.suppresses_heartbeats(quorum, context.timing, context.now_ms, longest_ms)
 
-    def evaluate(self) -> str:
-        """Update this node's health. Return the reason if it must release its resources, otherwise an empty string."""
+    def evaluate(self, *, needs_log: bool) -> str:
+        """Update this node's health. Return the reason if it must release its resources, otherwise an empty string.
+
+        ``needs_log`` is whether clients are waiting for a commit, such as that of a smaller synchronous set.
+        """
         context, own, contact = self._context, self.own, self._contact
         leader, is_leader = context.coordinator, context.leader.here
         if contact.index != context.index or contact.leader != leader or contact.is_leader != is_leader:
             contact = self._contact = LogContact(leader=leader, is_leader=is_leader, index=context.index)
         self.links.observe(own.probe.unreachable)
         own.evaluate(contact, context.table, self._survivor_quorum, context.timing, context.now_ms)
-        if own.withdrawn or not own.must_withdraw(context.timing, context.now_ms):
+        urgent = needs_log and self.links.is_outside_every_quorum
+        if own.withdrawn or not own.must_withdraw(context.timing, context.now_ms, urgent=urgent):
             return ""
         if context.phase is NodePhase.MEMBER:
             own.mark_withdrawn(context.now_ms)

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Set
 from clussvc.core.actions import ResignLeadership, SendPadding
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
+from clussvc.global_update.updates import SetVoter
 from clussvc.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
 from clussvc.membership.link_diagnosis import SHOW_AFTER_MS
 from clussvc.membership.links.description import describe_faults
@@ -22,6 +23,7 @@ from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LinkFault
 from clussvc.quorum.majority import is_majority
 from clussvc.quorum.ranking import wins_tie
+from clussvc.quorum.virtual_voter import voter_sets
 
 PADDING_INTERVAL_MS = 500
 
@@ -107,6 +109,11 @@ class LinkSupervisor:
             return self._context.coordinator in nodes
         return any(is_majority(nodes, voters) for voters in self._quorum.voter_sets)
 
+    @property
+    def is_outside_every_quorum(self) -> bool:
+        """Whether this node has round trips with too few nodes for a quorum."""
+        return not self._is_quorum(self.matrix.linked(self._context.node))
+
     def _find_unfit(self, config: Config) -> dict[NodeId, str]:
         context = self._context
         cut_off = self.cut_off.current(context.timing, context.now_ms)
@@ -190,7 +197,9 @@ class LinkSupervisor:
 
     def read_notes(self, heartbeat: Heartbeat) -> None:
         """Record whether a peer's heartbeat says that an incarnation of this node has ended."""
-        context = self._context
+        context, disk = self._context, self._quorum.disk
+        if disk is not None and disk.owns:
+            return  # Only the disk can depose its owner. The peer may be using a copy of it.
         for note in heartbeat.notes:
             if note.flags & NoteFlag.ENDED and (note.node, note.incarnation) == (
                 context.node,
@@ -242,6 +251,22 @@ class LinkSupervisor:
             # Otherwise nobody could take over, and what still runs there must keep running.
             self._denied = cut_off
         self.notes = self._write_notes(config)
+
+    def allows_vote_change(self, config: Config, change: SetVoter) -> bool:
+        """Return whether every member would keep its lease over the links that work."""
+        voters = config.voters | {change.node} if change.voter else config.voters - {change.node}
+        members = (member.id for member in config.nodes.values() if member.up)
+        return (
+            self.matrix.intact
+            or config.quorum.on_disk
+            or all(is_majority(self.matrix.exchanging(node), voters) for node in members)
+        )
+
+    def allows_log_members(self, members: frozenset[NodeId]) -> bool:
+        """Return whether this leader could still commit over the links that work, if the log had these members."""
+        linked = self.matrix.linked(self._context.node)
+        electorates = voter_sets(members, self._quorum.witness.decision)
+        return self.matrix.intact or any(is_majority(linked, voters) for voters in electorates)
 
     def _hand_over(self, config: Config, has_quorum: bool) -> bool:
         """Resign if that is due. Return whether exclusions must wait for a handover."""

@@ -196,7 +196,7 @@ class NodeCore:
             # The node has just stopped relying on the leases of the former majority, so it may have no quorum left.
             self._check_lease(now_ms)
         self._resources.update_monitors()
-        if reason := self._health.evaluate():
+        if reason := self._health.evaluate(needs_log=self._resources.awaits_sync_set):
             self._release(reason)
         self._check_membership()
         if more and admission.phase is NodePhase.MEMBER:
@@ -514,6 +514,9 @@ class NodeCore:
             self._switch_log(config, initial_snapshot)
         context.config = config
         if before is None or before.nodes is not config.nodes:
+            # A tie-breaker's decision is no new set of voters: it counted beside the old one, which all nodes used.
+            if before is not None and config.voters != context.voters and not before.witness_open:
+                context.table.record_vote_change(context.now_ms)
             context.voters = config.voters
         if config.timing is not context.timing and config.timing != context.timing:
             self._heartbeats.timing_changes(context.timing, config.timing, announced_version)

@@ -62,6 +62,9 @@ class QuorumState:
         self._loses_tie = False
         """Whether this owner of the quorum disk is cut off from a half that is preferred to its own."""
         self._unfit_owners: Durations[NodeId] = Durations()
+        self._owned_from_ms = 0
+        self._was_unfit = False
+        """Whether this node had to yield the disk because of its links, and has had no round trip since."""
         self.access = QuorumAccess(context.node)
         self.witness = WitnessClient(context.node, context.now_ms)
         self._watched_witness: Witness | None = None
@@ -198,6 +201,7 @@ class QuorumState:
         acquired = isinstance(event, DiskLeaseRenewed) and not disk.owns
         disk.handle(event, context.table, context.now_ms)
         if acquired:
+            self._owned_from_ms = context.now_ms
             context.log("quorum.owned", f"{context.name} owns the quorum disk.", 1560)
         elif isinstance(event, DiskLost):
             severity = Severity.WARNING if context.phase is NodePhase.MEMBER else Severity.INFORMATION
@@ -229,7 +233,11 @@ class QuorumState:
         # admit no other node.
         evicted = disk.owns and config is not None and context.node in config.evicted
         if (disk.yields_to is not None or evicted) and holds_nothing:
+            self._was_unfit = bool(client_networks) and not self._loses_tie
             self.release_disk()
+        self._was_unfit = self._was_unfit and len(links.linked(context.node)) < 2
+        if not disk.owns and (self._was_unfit or (links.no_heartbeats and links.is_one_way(context.node))):
+            client_networks = 0  # The other nodes go first, and none yields to this one.
         unfit_owner = self._owner_cannot_serve(links)
         wanted = (
             context.phase in (NodePhase.ASKING, NodePhase.MEMBER)
@@ -273,6 +281,8 @@ class QuorumState:
             return False
         up = {each.id for each in config.nodes.values() if each.up}
         silent = up.intersection(unheard)
+        if all((context.table.quiet_from_ms(node) or context.now_ms) < self._owned_from_ms for node in silent):
+            return False  # This node won the disk during the split. Yielding it again could go on for ever.
         return 2 * len(silent) == len(up) and wins_tie(config, silent, context.node)
 
     def release_disk(self) -> None:

@@ -509,6 +509,11 @@ class LocalResources:
     # --- answers from the log ---------------------------------------------------------------------------------------
 
     @property
+    def awaits_sync_set(self) -> bool:
+        """Whether a primary waits for the log to change its synchronous set."""
+        return bool(self._sync_sets.requests)
+
+    @property
     def open_requests(self) -> tuple[RequestId, ...]:
         """The request ids that are reused for retries until the log answers them."""
         requests = self._failures.request, *self._properties.requests, *self._sync_sets.requests, self._notices.request

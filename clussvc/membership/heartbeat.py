@@ -23,13 +23,15 @@ A lost lease ends the incarnation, so no late message revives it. The argument d
 A node may *withhold* its acknowledgements from a peer that is being excluded. Such heartbeats give the peer no lease,
 so they do not end its silence either, and the proof is the same as if they were lost.
 
-Two rules limit where a silence can start:
+Three rules limit where a silence can start:
 
 * Not before the reporter's current process started, nor before it began tracking the node. A restarted reporter may
   have given leases before the restart, and a node that was dropped from tracking may still hold one.
 * Not before the deciding node has read the admission of the current incarnation from the log. An older silence proves
   nothing about the new incarnation's leases: a node that was silent, returned and was admitted could otherwise be
   declared down for its earlier absence while it runs resources.
+* Not before the deciding node has read the last change of a vote. The node may have acted under the voters of two
+  changes ago until then, and their majorities need not overlap with today's.
 
 With a quorum disk, only the owner grants leases, through heartbeats with the ``grants`` flag, and only the owner's
 silences count; see :mod:`clussvc.membership.failure_quorum`. Both kinds of lease are always tracked, so neither starts
@@ -189,6 +191,7 @@ class HeartbeatTable:
     def __init__(self, *, node: NodeId, timing: Timing) -> None:
         self._node = node
         self._last_grant_ms = -1
+        self._votes_changed_ms = 0
         self._timing = timing
         self._peers: dict[NodeId, _Peer] = {}
         self._admitted: dict[NodeId, tuple[int, int]] = {}
@@ -226,6 +229,10 @@ class HeartbeatTable:
         """Record a node's incarnation from the log. Earlier silence does not count against a new incarnation."""
         if self._admitted.get(node, (-1, 0))[0] != incarnation:
             self._admitted[node] = incarnation, now_ms
+
+    def record_vote_change(self, now_ms: int) -> None:
+        """Record that a node has gained or lost its vote. Earlier silence counts against no node."""
+        self._votes_changed_ms = now_ms
 
     # --- receiving ----------------------------------------------------------------------------------------------------
 
@@ -410,7 +417,7 @@ class HeartbeatTable:
         """
         needed = len(voters) // 2 + 1
         needed = len(voters) - needed + 1 if blocking else needed
-        since_ms = self._admitted.get(node, (0, 0))[1]
+        since_ms = max(self._admitted.get(node, (0, 0))[1], self._votes_changed_ms)
         intervals = [
             (max(start, since_ms), end)
             for start, end in self._silence_intervals(node, voters, now_ms, newborn_grace_ms)

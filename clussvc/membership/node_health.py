@@ -215,11 +215,15 @@ class NodeHealth:
             return True
         return self._healthy_from_ms is not None and now_ms - self._healthy_from_ms >= withdraw_after_ms(timing)
 
-    def must_withdraw(self, timing: Timing, now_ms: int) -> bool:
-        """Return whether the node must stop all resources, because it is faulty and others can run them."""
+    def must_withdraw(self, timing: Timing, now_ms: int, *, urgent: bool = False) -> bool:
+        """Return whether the node must stop all resources, because it is faulty and others can run them.
+
+        That is ``urgent`` if they serve nobody anyway.
+        """
         if self._faulty_from_ms is None or self._replaceable_from_ms is None:
             return False
-        return now_ms - max(self._faulty_from_ms, self._replaceable_from_ms) >= withdraw_after_ms(timing)
+        patience_ms = report_after_ms(timing) if urgent else withdraw_after_ms(timing)
+        return now_ms - max(self._faulty_from_ms, self._replaceable_from_ms) >= patience_ms
 
     @property
     def withdrawn(self) -> bool:

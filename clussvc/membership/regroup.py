@@ -343,7 +343,7 @@ def all_use_current_voters(config: Config, table: HeartbeatTable, *, node: NodeI
         silent_ms = table.silent_ms(member.id, now_ms)
         if heartbeat is None or silent_ms is None or silent_ms > config.timing.lease_ms:
             return False
-        if heartbeat.voters_version != config.voters_version:
+        if heartbeat.voters_version != config.voters_version or heartbeat.phase is NodePhase.RELEASING:
             return False
     return True
 

@@ -188,11 +188,8 @@ class WitnessClient:
                 drop, at_ms = max(config.voters - partition), now_ms
             elif is_tie and self._half_is_connected(config, table, partition):
                 drop = max(config.voters - partition)
-                at_ms = self._after_preferred_site_ms(config, table, partition)
-                if holds and not self._is_preferred(config, table, partition, leader, now_ms):
-                    at_ms = max(at_ms, self._second_query_ms(config, table, partition, until_ms))
-                if goes_last:
-                    at_ms = max(at_ms, self._after_other_half_ms(config, table, partition))
+                second = holds and not self._is_preferred(config, table, partition, leader, now_ms)
+                at_ms = self._claim_ms(config, table, partition, until_ms, second=second, last=goes_last)
         else:
             self._answered_ms = None
             if holds and config.witness_open and leader == self._node:
@@ -204,6 +201,16 @@ class WitnessClient:
         self._has_claimed |= drop is not None
         self._pending = QueryWitness(witness=config.witness, version=version, voters=config.voters, drop=drop)
         return self._pending
+
+    def _claim_ms(
+        self, config: Config, table: HeartbeatTable, half: frozenset[NodeId], until_ms: int, *, second: bool, last: bool
+    ) -> int:
+        """Return when it is this half's turn to claim the tie."""
+        return max(
+            self._after_preferred_site_ms(config, table, half),
+            self._second_query_ms(config, table, half, until_ms) if second else 0,
+            self._after_other_half_ms(config, table, half) if last else 0,
+        )
 
     def _is_due(self, at_ms: int, now_ms: int) -> bool:
         """Return whether a time has come. If not, make sure that ``next_ms`` is no later."""

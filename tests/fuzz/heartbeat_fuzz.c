@@ -40,7 +40,7 @@ look(void)
     require(counted == datagrams, "every datagram is counted once");
     require(core->queue_used <= HB_QUEUE_BYTES, "the queue is within its bound");
     require(core->peer_count <= HB_PEERS_MAX, "the peers are within their bound");
-    require(core->outcomes[HB_RECEIVED] == taken + core->queue_records + core->overflowed,
+    require(core->outcomes[HB_RECEIVED] + core->outcomes[HB_WITHHELD] == taken + core->queue_records + core->overflowed,
             "what was received is taken, waits, or was pushed out");
 }
 
@@ -98,6 +98,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             break;
         case 2:
             hb_watch(core, nodes, detail % 5, place - 1);
+            hb_set_notes(core, &(struct hb_note){sender->node, place, what}, detail & 1);
+            hb_set_notes(sender, &(struct hb_note){core->node, what, place}, place & 1);
             break;
         case 3: {
             struct hb_record record;
@@ -134,11 +136,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             datagrams++;
             int64_t quiet_ms[HB_PEERS_MAX];
             for (size_t number = 0; number < core->peer_count; number++)
-                quiet_ms[number] = core->peers[number].quiet_from_ms;
+                quiet_ms[number] = core->peers[number].reported_from_ms;
             if (hb_receive(core, datagram, whole, now_ms, detail, what & 16, &heard) != HB_RECEIVED ||
                 (datagram[HB_HEADER_BYTES] & HB_PHASE_MASK) == HB_PHASE_STOPPED)
                 for (size_t number = 0; number < core->peer_count; number++)
-                    require(quiet_ms[number] == core->peers[number].quiet_from_ms,
+                    require(quiet_ms[number] == core->peers[number].reported_from_ms,
                             "no silence ends with a last will, nor with what was not received");
         }
         }

@@ -228,8 +228,8 @@ def test_node_failure_during_a_two_node_change_to_a_disk_fails_over() -> None:
         recover(world)
 
 
-def test_node_cut_off_from_the_new_disk_owner_continues_on_the_old_majority() -> None:
-    """The node is cut off before its first grant and uses the other nodes' leases. The owner cannot declare it down."""
+def test_node_cut_off_from_the_new_disk_owner_is_excluded_by_the_old_majority() -> None:
+    """The node is cut off before its first grant and uses the other nodes' leases, until they withhold them."""
     with formed(23, MAJORITY, nodes=5) as world:
         owner = world.nodes[world.leader or NodeId(1)]
         victim = next(f"n{n}" for n in (5, 4) if f"n{n}" != owner.name)
@@ -238,15 +238,14 @@ def test_node_cut_off_from_the_new_disk_owner_continues_on_the_old_majority() ->
         world.run_until(lambda: request in world.replies)
         world.network.cut |= set(apart)
         world.network_changed()
-        before = incarnations(world)
-        world.run_for(10_000)
-        assert incarnations(world) == before
+        world.run_for(world.timing.down_after_ms())
         assert victim in world.members()
         assert world.config.nodes[world.node(victim).id].unsettled
         assert change(world, MAJORITY, on=owner.name) is not None
+        world.run_until(lambda: not world.config.nodes[world.node(victim).id].up, limit_ms=10_000)
+        assert victim not in world.members()
         world.heal()
         recover(world)
-        assert incarnations(world) == before
 
 
 def test_unreachable_new_disk_stops_nothing() -> None:

@@ -107,6 +107,7 @@ def test_no_update_is_missing_from_the_union() -> None:
         updates.ResourceFailure,
         updates.ResourceStatus,
         updates.EndedSuspension,
+        updates.suspension.Overlap,
     }
 
 

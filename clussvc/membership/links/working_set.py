@@ -22,7 +22,7 @@ from clussvc.membership.node_health import withdraw_after_ms
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
-from clussvc.model.states import HealthFault
+from clussvc.model.states import HealthFault, NodePhase
 
 SETTLE_HEARTBEATS: Final = 3
 """Nodes notice a crash or a return up to two intervals apart. Until then it looks like a fault of some links."""
@@ -100,7 +100,9 @@ class CutOffNodes:
         """Update the timers."""
         exchanging = links.exchanging(self._node)
         affected = exchanging.intersection(end for direction in links.no_heartbeats for end in direction)
-        outvoted = {peer for peer in affected - {self._node} if not is_quorum(links.exchanging(peer))}
+        # Only the peer knows whether it has a lease, because it may have read a decision of the witness.
+        inactive = (peer for peer in affected - {self._node} if links.heard[peer].phase is not NodePhase.MEMBER)
+        outvoted = {peer for peer in inactive if not is_quorum(links.exchanging(peer))}
         self._no_lease.update(links.alive - exchanging | outvoted, now_ms)
         self._any.update(links.alive - links.linked(self._node) | outvoted, now_ms)
 

@@ -38,6 +38,8 @@ class Case:
     full_disks: tuple[int, ...] = ()
     paused: tuple[int, ...] = ()
     """The machines that are paused with a stopped clock, and resume after the failover."""
+    staying: tuple[int, ...] = ()
+    """Nodes that must remain members, although the guarantee does not demand it."""
     far: tuple[int, ...] = ()
     """The nodes of a second site."""
 

@@ -109,6 +109,10 @@ class _Trial:
         self._check_status()
         if all_stay and before != settled:
             raise Violation("cheapest remedy", f"{before} became {settled}, although one node reaches all")
+        if lost := [
+            each.name for each in self._machines(self._case.staying) if members.get(each.name) != before[0][each.name]
+        ]:
+            raise Violation("cheapest remedy", f"{lost} did not stay")
         self._resume_paused()
         return max(self._outages_ms.values())
 
@@ -218,13 +222,15 @@ class _Trial:
 
     def _check_moves(self, first_entry: int) -> None:
         world = self._world
+        if world.quorum.on_disk and world.leader != self._ids[1]:
+            return  # Each owner of the disk may have taken the groups before it yielded.
         for group in self._groups:
             configs = (config for _, config, _ in world.entries[first_entry:])
             online = (each for each in configs if next(each.resources_of(group)).state.value == "Online")
             owners = [owner for owner, _ in groupby(each.groups[group].owner for each in online)]
-            # A fault that takes longer to detect, and a quorum disk that changes hands, may each cause another move.
+            # A fault that takes longer to detect may cause another move.
             case = self._case
-            if len(owners) > 2 + bool(world.quorum.on_disk or case.no_tcp or case.no_large or case.full_disks):
+            if len(owners) > 2 + bool(case.no_tcp or case.no_large or case.full_disks):
                 raise Violation("settled", f"{group} ran on {owners}")
 
     def _check_status(self) -> None:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
 
 from clussvc.core.links import LinkSupervisor
 from clussvc.membership import regroup
+from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.links.matrix import LinkMatrix
 from clussvc.membership.links.working_set import FailingConnections, Probation
 from clussvc.model.states import NodePhase
@@ -20,6 +22,7 @@ from tests.simulation.mutations.base import broken_by
 from tests.simulation.world import World
 
 NO_HUB = Case(nodes=5, cut=both_ways((1, 2), (3, 4), (4, 5)))
+SHRINKING_VOTES = Case(nodes=4, quorum="dynamic", seed=169, cut=((1, 2), (1, 3), (2, 1), (2, 4), (4, 2)))
 
 
 def endure(case):
@@ -79,6 +82,17 @@ def nothing_is_stopped_that_nobody_could_take_over():
             assert (world.running_on(group), world.node("n2").core.phase) == ({"n2"}, NodePhase.MEMBER)
 
 
+def votes_shrink_under_a_running_member():
+    """Safety must not rest on the link matrix, so the checks that would delay these changes are removed."""
+    unchecked = (
+        (LinkSupervisor, "allows_vote_change", lambda *_: True),
+        (regroup, "all_use_current_voters", lambda *_, **__: True),
+    )
+    with broken_by(*unchecked)():
+        outcome = run_case(SHRINKING_VOTES)
+    assert outcome.rule not in ("R1", "R2", "R3", "one owner"), outcome.what
+
+
 _coordinate = LinkSupervisor.coordinate
 _hand_over = LinkSupervisor._hand_over
 
@@ -124,6 +138,18 @@ MUTATIONS = {
         (LinkSupervisor, "_find_stranded", lambda *_: frozenset()),
         partial(endure, Case(nodes=2, quorum="witness", no_tcp=both_ways((1, 2)))),
     ),
+    "silence counts across changes of votes": (
+        (HeartbeatTable, "record_vote_change", lambda *_: None),
+        votes_shrink_under_a_running_member,
+    ),
+    "a vote is dropped that a member needs": (
+        (LinkSupervisor, "allows_vote_change", lambda *_: True),
+        partial(endure, replace(SHRINKING_VOTES, staying=(4,))),
+    ),
+    "the log comes to depend on a failed link": (
+        (LinkSupervisor, "allows_log_members", lambda *_: True),
+        partial(endure, Case(nodes=4, quorum="dynamic", seed=199, cut=((1, 2), (1, 3), (2, 4), (4, 1), (4, 3)))),
+    ),
     "large packets are not tried again": (
         (Network, "send_padding", lambda *_: None),
         partial(endure, Case(nodes=3, no_large=((2, 1), (2, 3)))),
@@ -159,6 +185,13 @@ def test_an_owner_of_the_quorum_disk_that_can_neither_write_nor_connect_is_repla
 @pytest.mark.parametrize("no_udp", [both_ways((1, 2)), ((2, 1), (3, 1))])
 def test_the_role_of_coordinator_does_not_circle_among_slow_disks(no_udp, slow_disks):
     endure(Case(nodes=3, no_udp=no_udp, slow_disks=slow_disks))
+
+
+@pytest.mark.parametrize(
+    "cut", [((1, 2), (1, 3), (1, 4), (2, 3), (3, 2), (4, 2)), ((1, 2), (2, 1), (3, 1), (3, 2), (4, 1), (4, 2))]
+)
+def test_the_quorum_disk_does_not_circle_among_nodes_that_cannot_serve(cut):
+    endure(Case(nodes=4, quorum="disk-leases", cut=cut))
 
 
 def test_the_patterns_are_all_graphs_with_one_distinguished_node():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from clussvc.core import health as health_module
 from clussvc.core.health import HealthSupervisor
+from clussvc.core.links import LinkSupervisor
 from clussvc.global_update.updates import NodeDown
 from clussvc.membership import regroup
 from clussvc.membership.heartbeat import HeartbeatTable
@@ -43,7 +44,10 @@ HEALTH_MUTATIONS: tuple[Mutation, ...] = (
         breaks="node health",
         description="A node that sends heartbeats keeps its groups although it cannot act.",
         caught_as=_HEALTH_RULES,
-        broken=broken_by((NodeHealth, "must_withdraw", lambda health, timing, now_ms: False)),
+        broken=broken_by(
+            (NodeHealth, "must_withdraw", lambda *_, urgent: False),
+            (LinkSupervisor, "coordinate", lambda *_, **__: None),
+        ),
         scenario=_CLOSED,
         seeds_max=10,
     ),
@@ -55,6 +59,7 @@ HEALTH_MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by(
             (HealthSupervisor, "suppresses_heartbeats", property(lambda health: False)),
             (HealthSupervisor, "propose_withdrawal", lambda health: None),
+            (LinkSupervisor, "coordinate", lambda *_, **__: None),
             (regroup, "withdrawal_received", lambda table, member: False),
         ),
         scenario=_CLOSED,
@@ -68,6 +73,7 @@ HEALTH_MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by(
             (NodeHealth, "may_request_admission", lambda health, contact, timing, now_ms: True),
             (health_module, "unhealthy_nodes", lambda *_: {}),
+            (LinkSupervisor, "_find_unfit", lambda *_: {}),
         ),
         scenario=repeated("restarted behind a firewall", every_ms=18_000, for_ms=(16_000, 18_000)),
         seeds_max=10,
