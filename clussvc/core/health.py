@@ -13,8 +13,10 @@ from clussvc.core.disks import space_shortage
 from clussvc.core.links import LinkSupervisor
 from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
+from clussvc.core.resources import LocalResources
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import NodeDown, ReportNodeFault
+from clussvc.groups.planning.indispensable import is_indispensable
 from clussvc.membership.heartbeat import NOTES_LEVEL
 from clussvc.membership.link_diagnosis import (
     SHOW_AFTER_MS,
@@ -93,21 +95,23 @@ class HealthSupervisor:
         longest_ms = context.config.longest_lease_ms if context.config is not None else 0
         return self.own.suppresses_heartbeats(quorum, context.timing, context.now_ms, longest_ms)
 
-    def evaluate(self, *, needs_log: bool) -> str:
-        """Update this node's health. Return the reason if it must release its resources, otherwise an empty string.
-
-        ``needs_log`` is whether clients are waiting for a commit, such as that of a smaller synchronous set.
-        """
+    def evaluate(self, resources: LocalResources) -> str:
+        """Update this node's health. Return the reason if it must release its resources, otherwise an empty string."""
         context, own, contact = self._context, self.own, self._contact
         leader, is_leader = context.coordinator, context.leader.here
         if contact.index != context.index or contact.leader != leader or contact.is_leader != is_leader:
             contact = self._contact = LogContact(leader=leader, is_leader=is_leader, index=context.index)
         self.links.observe(own.probe.unreachable)
         own.evaluate(contact, context.table, self._survivor_quorum, context.timing, context.now_ms)
-        urgent = needs_log and self.links.is_outside_every_quorum
+        urgent = resources.awaits_sync_set and self.links.is_outside_every_quorum
         if own.withdrawn or not own.must_withdraw(context.timing, context.now_ms, urgent=urgent):
             return ""
         if context.phase is NodePhase.MEMBER:
+            assert context.config is not None
+            if not own.probe.unwritable and is_indispensable(
+                context.config, context.node, lambda resource: resources.groups.state_of(resource.id)
+            ):
+                return ""
             own.mark_withdrawn(context.now_ms)
             return f"it is unhealthy, and other nodes can take over: {self._describe_fault()}"
         member = context.member

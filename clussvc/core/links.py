@@ -11,6 +11,7 @@ from clussvc.core.actions import ResignLeadership, SendPadding
 from clussvc.core.context import NodeContext
 from clussvc.core.quorum import QuorumState
 from clussvc.global_update.updates import SetVoter
+from clussvc.groups.planning.indispensable import is_indispensable
 from clussvc.membership.heartbeat import NOTES_MAX, Heartbeat, NoteFlag, PeerNote
 from clussvc.membership.link_diagnosis import SHOW_AFTER_MS
 from clussvc.membership.links.description import describe_faults
@@ -249,7 +250,9 @@ class LinkSupervisor:
         able = {node for node in links.linked(context.node) if node in links.heard and links.heard[node].healthy}
         if healthy and self._is_quorum(able | {context.node}):
             # Otherwise nobody could take over, and what still runs there must keep running.
-            self._denied = cut_off
+            self._denied = {
+                node for node in cut_off if links.is_reported_released(node) or not is_indispensable(config, node)
+            }
         self.notes = self._write_notes(config)
 
     def allows_vote_change(self, config: Config, change: SetVoter) -> bool:

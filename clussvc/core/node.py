@@ -196,7 +196,7 @@ class NodeCore:
             # The node has just stopped relying on the leases of the former majority, so it may have no quorum left.
             self._check_lease(now_ms)
         self._resources.update_monitors()
-        if reason := self._health.evaluate(needs_log=self._resources.awaits_sync_set):
+        if reason := self._health.evaluate(self._resources):
             self._release(reason)
         self._check_membership()
         if more and admission.phase is NodePhase.MEMBER:

@@ -7,7 +7,10 @@ from functools import partial
 
 import pytest
 
+from clussvc.core import links as links_module
 from clussvc.core.links import LinkSupervisor
+from clussvc.core.resources import LocalResources
+from clussvc.global_update.updates import RemovePossibleOwner
 from clussvc.membership import regroup
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.links.matrix import LinkMatrix
@@ -93,6 +96,27 @@ def votes_shrink_under_a_running_member():
     assert outcome.rule not in ("R1", "R2", "R3", "one owner"), outcome.what
 
 
+def sole_possible_owner_serves_until_another_of_its_groups_must_move():
+    with World(nodes=3, seed=1, log="raft") as world:
+        pinned, movable = serving_follower(world), world.make_group("other", {"app": []}, on="n2")
+        for node in (1, 3):
+            assert world.do(RemovePossibleOwner(resource=world.resource("web app"), node=node)) is None
+        world.run_until(lambda: world.online_on(movable) == "n2")
+        world.close_port("n2", to=True, by=True)
+        world.run_for(15_000)
+        assert world.running_on(pinned) == {"n2"}
+        world.fail_resource("other app")
+        world.run_until(lambda: world.online_on(movable) in ("n1", "n3"), limit_ms=10_000)
+
+
+def primary_whose_commits_wait_withdraws_early():
+    with World(nodes=3, seed=1, log="raft") as world:
+        group = serving_follower(world)
+        world.close_port("n2", to=True, by=True)
+        with broken_by((LocalResources, "awaits_sync_set", True))():
+            world.run_until(lambda: world.online_on(group) in ("n1", "n3"), limit_ms=3_000)
+
+
 _coordinate = LinkSupervisor.coordinate
 _hand_over = LinkSupervisor._hand_over
 
@@ -120,6 +144,14 @@ MUTATIONS = {
     "own report ignored": (
         (regroup, "has_released", lambda *_: False),
         deaf_owner_is_replaced_as_fast_as_a_dead_one_and_not_fenced,
+    ),
+    "indispensable node excluded": (
+        (links_module, "is_indispensable", lambda *_: False),
+        sole_possible_owner_serves_until_another_of_its_groups_must_move,
+    ),
+    "waiting commits are not urgent": (
+        (LinkSupervisor, "is_outside_every_quorum", False),
+        primary_whose_commits_wait_withdraws_early,
     ),
     "no probation": ((Probation, "waiting", lambda *_: set()), flapping_node_stays_out),
     "excluded without a successor": (

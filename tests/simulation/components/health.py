@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from clussvc.core.events import HealthProbed
+from clussvc.groups.planning.indispensable import is_indispensable
 from clussvc.membership.node_health import NodeProbeResult, withdraw_after_ms
 from clussvc.model.ids import NodeId
 from clussvc.quorum.majority import is_majority
@@ -140,6 +141,8 @@ class HealthWatchers:
             if other is not machine and self._is_healthy(other, machine, leader)
         }
         if leader not in healthy or not is_majority(healthy, config.voters):
+            return False
+        if not machine.disk.full and is_indispensable(known, machine.id):
             return False
         return machine.disk.full or not any(network.connected(machine.id, other) for other in healthy)
 
