@@ -8,6 +8,7 @@ start comes from the best source that exists: the node's silence as the others m
 from __future__ import annotations
 
 import re
+from bisect import bisect
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
@@ -93,6 +94,8 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
     losses: list[_Loss] = []
     cluster: list[_Report] = []
     changed_ms = 0
+    entries = list(entries)
+    reported = sorted((entry.at_ms, entry.record.node) for entry in entries if entry.record.name == NODE_OUTAGE)
     for entry in entries:
         record = entry.record
         if record.name in _SIGNS_OF_LIFE and record.node in nodes:
@@ -112,6 +115,7 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
             node = nodes[record.node]
             ended_ms = max(node.up_ms or entry.at_ms, min(entry.at_ms, changed_ms))
             report = _Report(entry, ended_ms - times[0], times[1], ended_ms, node.up_cursor or entry.cursor)
+            report = _with_late_commit(report, reported)
             if record.name == CLUSTER_OUTAGE:
                 cluster.append(report)
                 continue
@@ -122,6 +126,22 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
             node.unreported = []
     onsets = {each.entry.cursor: _reported(each.entry, each, (each,)) for each in cluster}
     return onsets | {each.entry.cursor: _onset(each, cluster) for each in losses}
+
+
+def _with_late_commit(report: _Report, reported: list[tuple[int, str]]) -> _Report:
+    """Allow for an admission that was committed long after its date, for example because a disk was full.
+
+    A node whose clock is ahead looks the same, unless another node's report confirms the time. ``reported`` has the
+    time and the node of all reports, in order.
+    """
+    at_ms, duration_ms = report.entry.at_ms, report.ended_ms - report.began_ms
+    late_ms = at_ms - report.ended_ms
+    if not SLACK_MS < late_ms <= duration_ms:
+        return report
+    nearby = reported[bisect(reported, (at_ms - SLACK_MS, "")) : bisect(reported, (at_ms + SLACK_MS, ""))]
+    if any(node != report.entry.record.node for _, node in nearby):
+        return replace(report, began_ms=at_ms - duration_ms)
+    return replace(report, uncertainty_ms=min(duration_ms, report.uncertainty_ms + late_ms))
 
 
 def _silence_ms(entry: HistoryEntry) -> int:

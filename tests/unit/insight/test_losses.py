@@ -53,3 +53,12 @@ def test_a_node_that_learns_late_of_its_admission_does_not_backdate_its_outage()
 def test_the_clock_of_the_reporting_node_has_no_effect(offset_ms):
     *entries, report = history((200, "node.up", "A"), (200, "node.outage", "A", with_times(POWER_LOSS, 50_000, 0)))
     assert began_ms([*entries, replace(report, at_ms=report.at_ms + offset_ms)]) == 150_000
+
+
+@pytest.mark.parametrize(("reporters", "expected_ms"), [("AB", (10_000, 0)), ("A", (50_000, 40_000))])
+def test_an_admission_that_commits_late_does_not_backdate_the_outage(reporters, expected_ms):
+    """The power fails at 190 s. Without a second report, the clock of A may be 40 s ahead instead."""
+    reports = [(240, "node.outage", node, with_times(POWER_LOSS, 50_000, 0)) for node in reporters]
+    entries = history((200, "node.up", "A"), (200, "node.up", "B"), *reports)
+    onset = find_onsets(entries)[next(entry.cursor for entry in entries if entry.at_ms == 200_000)]
+    assert expected_ms == (onset.earlier_ms, onset.uncertainty_ms)
