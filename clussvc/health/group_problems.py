@@ -13,7 +13,7 @@ from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.suspended import describe_suspension
 from clussvc.health.constraint_problems import waiting_problem
-from clussvc.health.link_problems import link_obstacle
+from clussvc.health.link_problems import link_obstacle, running_outside
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command
 from clussvc.health.observed import has_ignored_failure, is_current, silent_since_ms
 from clussvc.health.replication import stale_replicas
@@ -212,10 +212,13 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     may_return_to = None if waits_for_resume(config, group, resources) else group.owner
     reasons = [rejection(config, resources, node, allow_paused=node == may_return_to) for node in free]
     if all(reasons):
-        stale = stale_replicas(situation, group)
-        causes = [stale[node][0] if node in stale else reason for node, reason in zip(free, reasons, strict=True)]
+        known = stale_replicas(situation, group)
+        for node in free:
+            if outside := running_outside(config.nodes[node], situation.view):
+                known[node] = outside
+        causes = [known[node][0] if node in known else reason for node, reason in zip(free, reasons, strict=True)]
         cause = "; ".join(filter(None, causes[:4])) or "every node already has an instance"
-        return cause, _step_to_get_owner(config, resources, free)
+        return cause, _step_to_get_owner(situation, resources, free)
     able = [node for node, reason in zip(free, reasons, strict=True) if not reason]
     if waiting := manual_failover_wait(config, group, able):
         return waiting
@@ -224,8 +227,9 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     return None
 
 
-def _step_to_get_owner(config: Config, resources: list[Resource], free: list[NodeId]) -> str:
+def _step_to_get_owner(situation: Situation, resources: list[Resource], free: list[NodeId]) -> str:
     """Return how to give the group a node, if every node without an instance of it is rejected."""
+    config = situation.config
     allowed = [
         config.nodes[node]
         for node in free
@@ -236,6 +240,9 @@ def _step_to_get_owner(config: Config, resources: list[Resource], free: list[Nod
         return f"Resume {paused.name}: {command('node', paused.name, '/resume')}"
     down = [each.name for each in allowed if not each.up or each.stopping]
     start = f"Start {' or '.join(down[:4])}"
+    for node in allowed:
+        if outside := running_outside(node, situation.view):
+            start = outside[1]
     if down and (primary := next((each for each in resources if each.in_step), None)):
         return (
             f"{start}; no other replica is known to have every commit. Only if that is impossible, accept the loss of "

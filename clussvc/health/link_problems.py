@@ -10,6 +10,7 @@ from clussvc.health.model import Health, Problem, Situation
 from clussvc.membership.links.description import EXCLUDED, Cut, Traffic, describe_cuts, find_cuts, node_names
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LiveView
 
 OK: Final = "ok"
@@ -26,7 +27,9 @@ def link_problems(situation: Situation) -> Iterator[Problem]:
             cause += f"; {nodes[view.node].name} cannot see whether the other direction works"
             remedy += " Check the other direction too."
         if view.holds_quorum and view.coordinator is None:
-            cause += "; there is no coordinator at present, so changes and failovers wait"
+            cause += f"; {nodes[view.node].name} reaches no coordinator"
+            if view.phase is NodePhase.MEMBER:
+                cause += ", so changes and failovers wait unless the other nodes have one"
         yield Problem(
             code="link-failed",
             health=Health.DEGRADED,
@@ -75,6 +78,15 @@ def is_excluded(node: Node, view: LiveView) -> bool:
     if node.up or node.joining or node.id not in view.running or node.id in view.disks.faults:
         return False
     return EXCLUDED in node.down_because or any(node.id in fault.link for fault in view.links)
+
+
+def running_outside(node: Node, view: LiveView) -> tuple[str, str] | None:
+    """Return the cause and the remedy, without a full stop, for a node that is down although its service runs."""
+    if is_excluded(node, view):
+        return f"{node.name} is excluded", f"Repair the links of {node.name}"
+    if not node.up and node.id in view.running and node.id in view.disks.faults:
+        return f"{node.name} has withdrawn", f"Fix the disk problem of {node.name}"
+    return None
 
 
 def indispensable_nodes(config: Config, view: LiveView) -> dict[NodeId, str]:

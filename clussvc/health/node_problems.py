@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from clussvc.health.disk_problems import waits_for_disks
-from clussvc.health.link_problems import is_excluded, link_obstacle
+from clussvc.health.link_problems import is_excluded, link_obstacle, running_outside
 from clussvc.health.model import Health, Problem, Situation, command
 from clussvc.health.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.health.two_nodes import lost_peer, survivor_advice, tie_cause
@@ -218,6 +218,9 @@ def _down(situation: Situation, node: Node) -> Problem:
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
         step = f"It rejoins by itself once its links have worked for up to {PROBATION_MS_MAX // 1000} s."
         step = f"Repair its links. {step}" if links else step
+    elif outside := running_outside(node, situation.view):
+        code, summary, cause = "node-down", "is running, but is not a member", "it cannot write its data directory"
+        step = f"{outside[1]}. It then rejoins by itself."
     elif links:
         code, summary, cause, step = "node-down", "is down", links, repair
     elif was_stopped(node):

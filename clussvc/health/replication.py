@@ -16,6 +16,7 @@ from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.groups.promotion import not_a_candidate
 from clussvc.health.database_operations import unfinished_operations
+from clussvc.health.link_problems import running_outside
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command, restart_command
 from clussvc.health.observed import is_current
 from clussvc.health.primary_address import address_mismatches, unapplied_address
@@ -206,7 +207,7 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
         if not is_online or service.is_standby_cluster:
             continue
         yield from _blocked_commits(config, service)
-        yield from _disconnected_exclusions(config, service)
+        yield from _disconnected_exclusions(situation, service)
         yield from _pending_restart(config, service)
         behind = [each for each in service.replicas if _is_behind(config, service, each)]
         if behind:
@@ -223,7 +224,7 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
                     node=each.node.name,
                     summary=f"{each.resource.name} on {each.node.name} is {state}",
                     cause=_cause(situation, service, each),
-                    next_step=_next_step(config, service, each),
+                    next_step=_next_step(situation, service, each),
                 )
 
 
@@ -244,8 +245,9 @@ def _blocked_commits(config: Config, service: Replication) -> Iterator[Problem]:
         )
 
 
-def _disconnected_exclusions(config: Config, service: Replication) -> Iterator[Problem]:
+def _disconnected_exclusions(situation: Situation, service: Replication) -> Iterator[Problem]:
     """Report replicas that need not be in sync, but should stream. A delayed one may not stream for its whole delay."""
+    config = situation.config
     for each in service.replicas:
         disconnected = each.exclusion and each.role == REPLICA and each.status.startswith(NOT_STREAMING)
         if disconnected and each.resource and not node_options(config, service.primary, each.node.id).delay_s:
@@ -258,7 +260,7 @@ def _disconnected_exclusions(config: Config, service: Replication) -> Iterator[P
                 node=each.node.name,
                 summary=f"{each.resource.name} on {each.node.name} does not replicate",
                 cause=f"the replica on {each.node.name} {each.status}",
-                next_step=_next_step(config, service, each),
+                next_step=_next_step(situation, service, each),
             )
 
 
@@ -318,7 +320,7 @@ def _lost_redundancy(situation: Situation, service: Replication, behind: list[Re
         if alone
         else f"{group.name} has only {others - len(behind)} of {others} replicas {ready}",
         cause="; ".join([*causes, *([f"and {len(behind) - CAUSES_MAX} more"] if behind[CAUSES_MAX:] else [])]),
-        next_step=_next_step(config, service, behind[0]),
+        next_step=_next_step(situation, service, behind[0]),
     )
 
 
@@ -340,7 +342,7 @@ def stale_replicas(situation: Situation, group: Group) -> dict[NodeId, tuple[str
                 subject = f"the replica on {each.node.name} "
                 if cause.startswith(subject):
                     cause = f"{subject}is out of sync, because it {cause.removeprefix(subject)}"
-                found[each.node.id] = cause, _next_step(config, service, each)
+                found[each.node.id] = cause, _next_step(situation, service, each)
     return found
 
 
@@ -354,6 +356,8 @@ def _failure(resource: Resource) -> str:
 
 def _cause(situation: Situation, service: Replication, replica: Replica) -> str:
     config, node = situation.config, replica.node.name
+    if outside := running_outside(replica.node, situation.view):
+        return outside[0]
     if not replica.node.up:
         return f"{node} is down"
     if replica.resource is None:
@@ -372,8 +376,10 @@ def _cause(situation: Situation, service: Replication, replica: Replica) -> str:
     return f"the replica on {node} {replica.status or NOT_STREAMING}"
 
 
-def _next_step(config: Config, service: Replication, replica: Replica) -> str:
-    node, resource = replica.node.name, replica.resource
+def _next_step(situation: Situation, service: Replication, replica: Replica) -> str:
+    config, node, resource = situation.config, replica.node.name, replica.resource
+    if outside := running_outside(replica.node, situation.view):
+        return f"{outside[1]}. Its replica then catches up by itself."
     if not replica.node.up:
         return f"Start {node}. Its replica then catches up by itself."
     if resource is not None and replica.role != REPLICA:

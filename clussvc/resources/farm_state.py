@@ -239,7 +239,11 @@ def _host_problems(
         HostCondition.STOPPED: ("stopped", "is stopped", start),
         HostCondition.SUSPENDED: ("stopped", "is suspended", f"Run 'nlb resume {target}', and then start it."),
         HostCondition.OFFLINE: ("offline", "is offline", online),
-        HostCondition.DOWN: ("down", "does not run, because its node is down", f"Start the node {node}."),
+        HostCondition.DOWN: (
+            "down",
+            "does not run, because its node is down",
+            f"Start the node {node}, or see why it is down: cluster status",
+        ),
         HostCondition.PENDING: ("pending", "is not online yet", f"If this lasts, run: cluster explain {group}"),
         HostCondition.FAILED: (
             "failed",

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.global_update.result import with_resources
+from clussvc.global_update.updates import NodeDown
 from clussvc.groups.replica_users import reads_delayed_replica
 from clussvc.health.assessment import Assessment
 from clussvc.health.replication import replications
@@ -16,10 +17,11 @@ from clussvc.metrics.database_health import database_health
 from clussvc.metrics.databases import database_families
 from clussvc.metrics.replication import replication_families
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
-from clussvc.model.states import ResourceState
+from clussvc.model.states import HealthFault, ResourceState
+from clussvc.model.view import Channel, DisksView, LinkFault
 from cluster_cli.verbs.databases import summary
 from tests.cli.test_aliases import access, cluster  # noqa: F401
-from tests.unit.health.samples import ISOLATED, MEMBER
+from tests.unit.health.samples import ISOLATED, MEMBER, after
 
 # ruff: noqa: F811 -- the imported fixtures are parameters
 
@@ -143,3 +145,21 @@ def test_the_guarantee_with_same_site_is_limited_to_the_site(config, cluster):
     shown = cluster("postgresql", "durability", "SQL", "--same-site", "--force", "--no-wait")
 
     assert "A failover within the site loses no acknowledged commit." in shown
+
+
+@pytest.mark.parametrize(
+    ("fault", "remedy"),
+    [
+        ({"links": (LinkFault(sender=3, receiver=1, channel=Channel.CONNECTION, duration_ms=9_000),)}, "links"),
+        ({"disks": DisksView(faults={3: HealthFault.STUCK})}, "disk problem"),
+    ],
+)
+def test_nobody_is_told_to_start_a_node_that_runs(config, fault, remedy):
+    incarnation, version = config.nodes[3].incarnation, config.voters_version
+    config = after(config, NodeDown(node=3, incarnation=incarnation, voters_version=version, because="it left"))
+    everyone = frozenset(config.nodes)
+
+    problems = str(assessed(config, view=replace(MEMBER, running=everyone, heard=everyone, **fault)).problems)
+
+    assert f"the {remedy} of NODE3. Its replica" in problems
+    assert not [wrong for wrong in ("Start NODE3", "NODE3 is down", "power") if wrong in problems]

@@ -104,6 +104,13 @@ def test_a_node_that_receives_nothing_is_shown_as_excluded_until_it_returns(worl
     assert world.config.nodes[2].up
 
 
+def test_a_node_without_tcp_does_not_claim_that_the_cluster_waits(world):
+    endure(world, tcp=[(2, 1), (2, 3), (1, 2), (3, 2)])
+    world.run_for(STATUS_MS)
+
+    assert "failovers wait" not in problems(world, "n2")["link-failed"]
+
+
 def test_a_node_that_sends_nothing_learns_that_from_its_peers(world):
     endure(world, cut=[(2, 1), (2, 3)])
 
