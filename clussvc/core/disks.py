@@ -6,9 +6,12 @@ keeps working on its reserved space, and that space is kept for failovers.
 
 from __future__ import annotations
 
+from collections.abc import Set
+
 from clussvc.core.context import NodeContext
 from clussvc.core.events import CommandArrived
 from clussvc.global_update import updates
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.missing_votes import joined
 from clussvc.model.records import NOBODY
@@ -42,14 +45,17 @@ def space_shortage(context: NodeContext, own: HealthFault) -> frozenset[NodeId]:
         return frozenset()
     silences = {peer: context.table.silent_ms(peer, context.now_ms) for peer in context.table.peers}
     heard = {peer for peer, ms in silences.items() if ms is not None and ms <= context.timing.lease_ms} | {context.node}
-    writable = heard - faults.keys()
-    if config.quorum.on_disk:
-        enough = context.coordinator in writable
-    elif config.witness.configured or config.fencing_breaks_ties:
-        enough = 2 * len(writable & config.voters) >= len(config.voters)
-    else:
-        enough = is_majority(writable, config.voters)
+    enough = are_enough_writers(config, heard - faults.keys(), context.coordinator)
     return frozenset(() if enough else (node for node in heard if faults.get(node) is HealthFault.UNWRITABLE))
+
+
+def are_enough_writers(config: Config, writable: Set[NodeId], coordinator: NodeId | None) -> bool:
+    """Return whether the cluster can continue if only these nodes can write."""
+    if config.quorum.on_disk:
+        return coordinator in writable
+    if config.witness.configured or config.fencing_breaks_ties:
+        return 2 * len(writable & config.voters) >= len(config.voters)
+    return is_majority(writable, config.voters)
 
 
 def disks_view(context: NodeContext, own: HealthFault, own_error: str) -> DisksView:

@@ -119,7 +119,7 @@ from clussvc.service.workers.console import ConsoleManager
 from clussvc.service.workers.data_dir_watch import DataDirWatch
 from clussvc.service.workers.fence_recorder import FenceRecorder
 from clussvc.service.workers.fencing import FencingManager, with_suspects
-from clussvc.service.workers.health_probe import HealthProber
+from clussvc.service.workers.health_probe import HealthProber, others_can_write
 from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.sampler import node_sampler
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
@@ -284,6 +284,7 @@ class ClusterService(Runtime):
             is_member=lambda: self._core.phase is NodePhase.MEMBER,
             notify=inbox.put,
             record=self._sign_of_life.compose,
+            is_replaceable=lambda: others_can_write(self._core.config, self._view),
         )
 
     def _make_core(

@@ -20,10 +20,13 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
+from clussvc.core.disks import are_enough_writers
 from clussvc.core.events import HealthProbed
 from clussvc.linux.space_reserve import restore_reserve
 from clussvc.membership.node_health import NodeProbeResult
+from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.view import LiveView
 
 POLL_INTERVAL_S: Final = 0.25
 DOUBT_S: Final = 3.0
@@ -95,6 +98,13 @@ def _seems_full(directory: Path) -> bool:
         return False
 
 
+def others_can_write(config: Config | None, view: LiveView) -> bool:
+    """Return whether enough other nodes have disks that respond for the cluster to continue without this one."""
+    hanging = {node for node, sync_ms in view.disks.slow_ms.items() if sync_ms > 1000 * STUCK_S}
+    writable = view.heard - hanging - {view.node, *view.disks.faults}
+    return config is not None and are_enough_writers(config, writable, view.coordinator)
+
+
 class HealthProber:
     """The health probe of one node. ``start`` and ``stop`` may be called once each."""
 
@@ -106,19 +116,23 @@ class HealthProber:
         is_member: Callable[[], bool],
         notify: Callable[[HealthProbed], None],
         record: Callable[[], bytes] = bytes,
+        is_replaceable: Callable[[], bool] = lambda: False,
     ) -> None:
         """``unreached`` returns the nodes without a connection, with the reasons. ``notify`` is called in the probe's
-        own thread. ``record`` returns the sign of life to store.
+        own thread. ``record`` returns the sign of life to store. While ``is_replaceable``, a disk on which every write
+        hangs counts as stuck between the writes too.
         """
         self._directory = directory
         self._unreached = unreached
         self._is_member = is_member
         self._notify = notify
         self._record = record
+        self._is_replaceable = is_replaceable
         self._record_due = threading.Event()
         self._unwritable = ""
         self._began_s: float | None = None
         """When the current write began."""
+        self._last_write_hung = False
         self._slow_from_s: float | None = None
         self.slow_sync_ms = 0
         """How long a synced write takes while the disk is slow; otherwise 0."""
@@ -164,7 +178,7 @@ class HealthProber:
             if self._unwritable != before:
                 self._due.set()
             pause_s = WRITE_INTERVAL_S if member and not self._unwritable else WRITE_RETRY_S
-            suspect = self._slow_from_s is not None and not self.slow_sync_ms
+            suspect = self._stays_stuck() or (self._slow_from_s is not None and not self.slow_sync_ms)
             next_s = time.monotonic() + (POLL_INTERVAL_S if suspect else pause_s)
             while self._await_record(next_s):
                 self._record_due.clear()
@@ -173,6 +187,9 @@ class HealthProber:
                 if stopping:
                     return
         self._write_once(MEMBER_BYTES)
+
+    def _stays_stuck(self) -> bool:
+        return self._last_write_hung and self._is_replaceable()
 
     def _await_record(self, until_s: float) -> bool:
         """Wait until the sign of life is to be stored (True), or until the next probe is due (False)."""
@@ -184,7 +201,9 @@ class HealthProber:
     def _write_once(self, size: int) -> str:
         began_s = self._began_s = time.monotonic()
         problem = try_to_write(self._directory, size, self._record())
-        self._began_s, now_s = None, time.monotonic()
+        now_s = time.monotonic()
+        self._last_write_hung = now_s - began_s > STUCK_S
+        self._began_s = None
         if now_s - began_s < SLOW_S:
             self._slow_from_s, self.slow_sync_ms = None, 0
         else:
@@ -204,6 +223,7 @@ class HealthProber:
                 return
             began_s = self._began_s
             stuck = began_s is not None and time.monotonic() - began_s > STUCK_S
+            stuck = stuck or self._stays_stuck()
             reason = (
                 f"a write to {self._directory} has not finished for more than {STUCK_S:.0f} s"
                 if stuck

@@ -6,14 +6,24 @@ import os
 import subprocess
 import sys
 import threading
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from clussvc.membership.node_health import NodeProbeResult
+from clussvc.model.states import HealthFault
+from clussvc.model.view import DisksView
 from clussvc.service.workers import health_probe
-from clussvc.service.workers.health_probe import JOINING_BYTES, MEMBER_BYTES, HealthProber, try_to_write
+from clussvc.service.workers.health_probe import (
+    JOINING_BYTES,
+    MEMBER_BYTES,
+    HealthProber,
+    others_can_write,
+    try_to_write,
+)
 from cluster_cli.lab.lab import eventually
+from tests.unit.health.samples import MEMBER, healthy
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 ON_A_SMALL_DISK = f"""
@@ -80,3 +90,38 @@ def test_a_hung_write_and_its_recovery_are_detected(tmp_path: Path, monkeypatch:
     finally:
         answers.set()
         watcher.stop()
+
+
+def test_a_disk_on_which_every_write_hangs_stays_stuck(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(health_probe, "STUCK_S", 0.1)
+    monkeypatch.setattr(health_probe, "POLL_INTERVAL_S", 0.01)
+    recovered, writes, stuck = threading.Event(), [], []
+    monkeypatch.setattr(health_probe.os, "fdatasync", lambda descriptor: writes.append(recovered.wait(0.15)))
+    prober = HealthProber(
+        tmp_path,
+        unreached=dict,
+        is_member=lambda: True,
+        notify=lambda event: stuck.append(event.probe.stuck),
+        is_replaceable=lambda: True,
+    )
+    prober.start()
+    try:
+        eventually(lambda: len(writes) > 3 and True in stuck, "several writes have finished")
+        assert stuck[stuck.index(True) :] == [True]
+        recovered.set()
+        eventually(lambda: not stuck[-1], "a fast write ends the fault")
+    finally:
+        prober.stop()
+
+
+@pytest.mark.parametrize(
+    ("heard", "disks", "expected"),
+    [
+        ({1, 2, 3}, DisksView(slow_ms={1: 8_000, 2: 400}), True),
+        ({1, 2, 3}, DisksView(slow_ms={2: 8_000}), False),
+        ({1, 2, 3}, DisksView(faults={3: HealthFault.STUCK}), False),
+        ({1, 2}, DisksView(), False),
+    ],
+)
+def test_only_a_quorum_with_responding_disks_replaces_a_node(heard: set, disks: DisksView, expected: bool) -> None:
+    assert expected == others_can_write(healthy(), replace(MEMBER, heard=frozenset(heard), disks=disks))
