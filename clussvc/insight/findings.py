@@ -47,7 +47,7 @@ def group_findings(answers: Answers, subnet_remedies: Mapping[str, str] | None =
     for node, answer in answers.items():
         if "silent" in answer:
             yield Finding(
-                WARNING, "groups", f"{node} was not checked: {answer['silent']}.", "Validate again when it is up."
+                WARNING, "groups", f"{node} was not checked: {answer['silent']}.", "Validate again when it answers."
             )
             continue
         for name, problems in answer["problems"].items():
@@ -106,6 +106,27 @@ def reservation_findings(answers: Answers) -> Iterator[Finding]:
             yield Finding(WARNING, "storage", text, "Use a whole disk that supports them, or set FencingRequired=1.")
         else:
             yield Finding(PASS, "storage", f"{disk} has persistent reservations.")
+
+
+def with_unreached(config: Config, answers: Answers, found: list[Finding]) -> list[Finding]:
+    """Replace the passed network checks with a failure if a node that is up could not be queried.
+
+    A query needs large packets, so a wrong MTU prevents the measurement that would show it.
+    """
+    failed = {name for name, answer in answers.items() if answer.get("no_reply")}
+    nodes = [node for node in config.nodes.values() if node.up and node.name in failed]
+    if not nodes:
+        return found
+    names = ", ".join(node.name for node in nodes)
+    address = nodes[0].addresses[0]
+    failure = Finding(
+        FAIL,
+        "networks",
+        f"Heartbeats from {names} arrive, but queries fail. Large packets may be lost, or TCP may be blocked.",
+        f"Give all interfaces and switches the same MTU, and allow TCP port {nodes[0].port}. "
+        f"To test an MTU of 1500: ping -M do -s {1452 if ':' in address else 1472} {address}",
+    )
+    return [failure, *(finding for finding in found if (finding.level, finding.area) != (PASS, "networks"))]
 
 
 def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:

@@ -291,7 +291,8 @@ class InsightHandler(Handler):
         found = [*self._findings(groups or []), *(self._network_findings() if measures else ())]
         if not groups:
             up = [each.name for each in self.config.nodes.values() if each.up]
-            found += host_findings(self.access.inquire({"topic": "host"}), up)
+            hosts = self.access.inquire({"topic": "host"})
+            found = findings.with_unreached(self.config, hosts, [*found, *host_findings(hosts, up)])
         return findings.worst_first(found)
 
     def _network_findings(self) -> Iterator[Finding]:

@@ -28,8 +28,8 @@
 The quorum topics are in :mod:`clussvc.service.queries.quorum`, and the jobs of PostgreSQL and of domains in
 :mod:`clussvc.service.queries.database_jobs`.
 
-Each reply has ``ahead_ms``, the offset of that node's clock from this one's. A failed query has only ``silent``, the
-reason.
+Each reply has ``ahead_ms``, the offset of that node's clock from this one's. A failed query has ``silent``, the
+reason, and ``no_reply`` if the connection failed although the node's heartbeats arrive.
 """
 
 from __future__ import annotations
@@ -147,7 +147,10 @@ class NodeQueries:
         except (OSError, ValueError, ClusterError) as error:
             if was_stopped(node):
                 return {"silent": "its service is stopped"}
-            return {"silent": f"it does not respond, or runs an earlier release ({error})"}
+            if self._access.config().level == 0:
+                return {"silent": f"it does not respond, or runs an earlier release ({error})"}
+            reason = f"it sends heartbeats, but does not answer on TCP port {node.port} ({error})"
+            return {"silent": reason, "no_reply": isinstance(error, OSError)}
         if "lines" in answer and not answer.get("redacted"):
             # An earlier release recognises fewer secrets.
             answer["lines"] = [*map(self._access.redactor().log_line, answer["lines"])]

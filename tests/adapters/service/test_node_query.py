@@ -1,6 +1,7 @@
 """Node queries between two nodes without a network: clock offsets, long logs, and gaps in the history."""
 
 import time
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -75,3 +76,18 @@ def test_no_query_is_sent_over_a_failed_link(nodes):
 
 def test_an_unknown_topic_is_answered_with_an_error(nodes):
     assert "cannot answer" in nodes[0].inquire({"topic": "weather"})["NODE2"]["silent"]
+
+
+def test_validation_suspects_the_mtu_if_only_heartbeats_arrive(nodes, monkeypatch):
+    def time_out(*_):
+        raise TimeoutError("timed out")
+
+    config = replace(nodes[0].config(), level=2)
+    monkeypatch.setattr(nodes[0], "config", lambda: config)
+    monkeypatch.setattr(node_query, "query_member", time_out)
+
+    found = nodes[2]["Insight"].validate()["ok"]
+
+    (network,) = (finding for finding in found if finding["area"] == "networks")
+    assert network["level"] == "fail" and "NODE2" in network["text"] and "MTU" in network["remedy"]
+    assert "earlier release" not in str(found)
