@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from cluster_cli.lab.lab import Lab
+from cluster_cli.lab.lab import Lab, eventually
 from tests.lab.replicated_database import MOUNT_POINT, Database
 from tests.postgresql.support import roles, shell
 from tests.waiting import wait_until
@@ -93,3 +93,19 @@ def test_commits_continue_while_the_primary_is_cut_from_the_coordinator(database
     finally:
         client.stop()
     assert not client.lost(database.primary, MOUNT_POINT)
+
+
+def test_a_replica_that_loses_large_packets_keeps_its_data(database):
+    database.settle()
+    primary, successor, faulty = roles(database)
+    clones = faulty.log.read_text().count("taking a base backup")
+    shell(faulty, "iptables -A " + FAULTS["large packets"])
+    database.query(primary, "select pg_logical_emit_message(true, 'large', repeat('x', 5000))")
+    database.wait_in_sync(primary, successor)
+
+    database.command("group", "SQL", f"/moveto:{successor.name}", "/wait:60")
+
+    eventually(lambda: "large replies" in successor.cluster("status").stdout, "the status says why", timeout_s=90)
+    shell(faulty, "iptables -F")
+    database.settle()
+    assert clones == faulty.log.read_text().count("taking a base backup")

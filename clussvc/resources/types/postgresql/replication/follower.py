@@ -347,6 +347,7 @@ class Follower:
             return
         if not self._cloner.may_clone or (self._stuck_s is not None and self._cloner.is_futile()):
             return
+        self._upstream.require_large_replies()
         self._local.worker(ArchiveWorker).protect_backlog()
         self._upstream.protect_later_commits()
         self._process.stop_for_restart()
@@ -354,6 +355,7 @@ class Follower:
         self._retried = not self._retried and (self._stuck_s is not None or self._upstream.rewind())
         self._repair_attempts = 1
         if not self._retried:
+            self._resource.log_warning("the replica needs new data, because no restart or rewind has made it stream")
             self._cloner.clone()
             while not layout.has_data and not stopping.wait(IDLE_POLL_INTERVAL_S):
                 if self._cloner.may_clone:

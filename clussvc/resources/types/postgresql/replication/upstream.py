@@ -37,6 +37,8 @@ from clussvc.resources.types.postgresql.server.timelines import (
 
 CHECKPOINT_TIMEOUT_MS: Final = 600_000
 QUERY_TIMEOUT_MS: Final = 5_000
+LARGE_REPLY_BYTES: Final = 20_000
+"""More than a jumbo frame holds."""
 SESSION: Final = {
     "PGOPTIONS": "-c statement_timeout=0 -c wal_sender_timeout=5min -c search_path=pg_catalog",
     "LC_ALL": "C",
@@ -190,6 +192,16 @@ class Upstream:
         system, offset, history = self.query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
         ancestors = parse_history(bytes.fromhex(history).decode(errors="replace"))
         return Lineage(end=WalPosition(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
+
+    def require_large_replies(self) -> None:
+        """Raise ClusterError(``leader-refuses``) if large packets are lost. No repair of the data would help then."""
+        try:
+            self.query(f"select repeat('x', {LARGE_REPLY_BYTES})", limit_ms=QUERY_TIMEOUT_MS)
+        except ClusterError as error:
+            if error.code != "command-stuck":
+                raise
+            message = "the primary answers, but its large replies do not arrive. Check the MTU between the nodes"
+            raise ClusterError("leader-refuses", message) from error
 
     def timeline(self) -> int:
         """Return the primary's current timeline."""
