@@ -11,6 +11,26 @@ from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.calls.workers import Latch
 from clussvc.resources.monitor.main_loop import MainLoop
 
+FAILURES_MAX = 100
+
+
+def with_failure_limit(handler: Callable[[], None], give_up: Callable[[], None]) -> Callable[[], None]:
+    """Wrap a handler to call ``give_up`` after FAILURES_MAX failures in a row. It would otherwise spin."""
+    failures = 0
+
+    def call() -> None:
+        nonlocal failures
+        try:
+            handler()
+        except BaseException:
+            failures += 1
+            if failures == FAILURES_MAX:
+                give_up()
+            raise
+        failures = 0
+
+    return call
+
 
 @dataclass(slots=True)
 class _Watch:

@@ -50,6 +50,7 @@ from clussvc.model.states import StateChangeReason
 from clussvc.resources.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.resources.monitor.failsafe.deadman import StartGate
 from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
+from clussvc.resources.monitor.fd_watcher import with_failure_limit
 from clussvc.resources.monitor.isolation import arguments
 from clussvc.resources.monitor.isolation.rate_limit import RateLimit
 from clussvc.resources.monitor.notices import NoticeLimiter
@@ -622,6 +623,7 @@ class ResourceHandle:
     def watch_fd(self, fd: int, handler: Callable[[], None]) -> None:
         if handler is not None:
             arguments.check_function("handler", handler)
+            handler = with_failure_limit(handler, lambda: self._abandon_fd(fd))
         number = self._fds[fd] = arguments.descriptor(fd)
         self._sink.watch(self.id, number, handler)
         self._change_limit.pace()
@@ -629,6 +631,11 @@ class ResourceHandle:
     def unwatch_fd(self, fd: int) -> None:
         if (number := self._fds.pop(fd, None)) is not None:
             self._sink.watch(self.id, number, None)
+
+    def _abandon_fd(self, fd: int) -> None:
+        self.unwatch_fd(fd)
+        text = "an event handler keeps failing and is no longer called. See the service log, then restart the resource"
+        self.raise_warning("event-handler", text)
 
     def remember(self, record: Mapping[str, Any]) -> None:
         record = arguments.undo_record(record)

@@ -207,6 +207,15 @@ def test_wrong_results_and_exceptions_in_a_suspension(driver, tmp_path):
     assert ResourceState.ONLINE is driver.resume(neighbour).state
 
 
+def test_an_event_handler_that_keeps_failing_is_abandoned(node):
+    faulty = node.script(defining("online", "resource.watch_fd(os.eventfd(1), lambda: 1 / 0)"))
+    node.send(OpenResource(spec=faulty))
+    node.send(BringOnline(resource=faulty.resource, epoch=1))
+
+    node.wait(WarningChanged, lambda report: "no longer called" in report.text)
+    node.stop_resource(faulty)
+
+
 def test_exceptions_in_event_handlers_and_threads(node):
     for number in range(len(mistakes.ERRORS)):
         faulty = node.script(f"""
