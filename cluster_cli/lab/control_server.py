@@ -71,7 +71,8 @@ class ControlServer:
             case "down":
                 self.down = True
             case "status":
-                return {"text": "\n".join(map(self._status, (*self._lab.nodes, *self._lab.servers)))}
+                machines = map(self._status, (*self._lab.nodes, *self._lab.servers))
+                return {"text": "\n".join((*machines, *self._lab.partial_faults()))}
             case "on":
                 client = words[0].casefold() == "client"
                 return {"words": self._lab.enter_client() if client else self._node(words[0]).enter()}

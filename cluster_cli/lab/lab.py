@@ -726,6 +726,19 @@ class Lab:
             {flow: percent for flow, percent in self._percent_lost.items() if not healed & {flow.source, flow.target}}
         )
 
+    def partial_faults(self) -> Iterator[str]:
+        """Describe the active faults of ``drop`` and ``slow_disk``."""
+        names: dict[str | None, str] = {None: "any"}
+        for node in (*self.nodes, *self.servers):
+            for network, port in enumerate(node.ports, 1):
+                names[port] = f"{node.name} (network {network})" if self.networks > 1 else node.name
+        for flow, percent in self._percent_lost.items():
+            sender, receiver = (names.get(port, "client") for port in (flow.source, flow.target))
+            yield f"drop: {percent}% of {flow.only or 'all'} packets from {sender} to {receiver}"
+        for node in self.nodes if self.slow_disks else ():
+            if delay_ms := slow_disks.get_delay_ms(node.directory):
+                yield f"slow-disk: {delay_ms} ms on {node.name}"
+
     def _set_drops(self, percent_lost: dict[drops.Flow, int]) -> None:
         if percent_lost == self._percent_lost:
             return

@@ -34,6 +34,11 @@ def install(directories: Sequence[Path]) -> None:
         shutil.copy(first / _LIBRARY, root / _LIBRARY)
 
 
+def get_delay_ms(directory: Path) -> int:
+    """Return the delay of the machine with this directory."""
+    return int((private_dirs.files_of(directory) / _DELAY).read_text())
+
+
 def set_delay(directory: Path, delay_ms: int) -> None:
     """Set the delay of the machine with this directory. It applies from the next sync on."""
     # Overwrite in place: the machine's overlay would not notice a new file, and a reader must never find it empty.

@@ -60,6 +60,7 @@ def test_faults_have_a_direction_add_up_and_end_with_the_healing_of_either_end(l
     lab[1].heal()
     lab.drop(("any", lab[3]))
     assert broken(lab) == {(1, 3), (2, 3)}
+    assert ["drop: 100% of all packets from any to NODE3"] == list(lab.partial_faults())
 
 
 def test_a_fault_can_be_limited_to_some_packets(lab):
