@@ -53,7 +53,7 @@ def describe_error(address: str, port: int, error: Exception) -> str:
     where = f"TCP port {port} of {address}"
     match error:
         case TimeoutError():
-            return f"{where} does not respond; open it in the firewalls between the nodes"
+            return f"{where} does not respond; a firewall blocks it, or the network loses packets"
         case ConnectionRefusedError():
             return f"{where} refuses connections: the service is not running there, or a firewall blocks the port"
         case ssl.SSLCertVerificationError():

@@ -323,7 +323,7 @@ class StreamTransport:
             }
         for node_id, connection in connections:
             if connection is not None and connection.timeouts >= STALLED_TIMEOUTS:
-                errors[node_id] = "the data that it is sent are not acknowledged; check the firewalls and the MTU"
+                errors[node_id] = "the connection has stalled; check the firewalls, packet loss and the MTU"
         return errors
 
     # --- the loop's thread ------------------------------------------------------------------------------------------

@@ -113,7 +113,7 @@ class HealthSupervisor:
             ):
                 return ""
             own.mark_withdrawn(context.now_ms)
-            return f"it is unhealthy, and other nodes can take over: {self._describe_fault()}"
+            return f"other nodes can take over, and {self._describe_fault()}"
         member = context.member
         recorded_up = member is not None and member.up
         if context.phase is NodePhase.ASKING and (context.admission.has_requested or recorded_up):
@@ -123,7 +123,7 @@ class HealthSupervisor:
         return ""
 
     def _describe_fault(self) -> str:
-        return self.diagnosis.summary() or self.fault.value
+        return self.diagnosis.summary() or f"it is unhealthy: {self.fault.value}"
 
     def _survivor_quorum(self) -> SurvivorQuorum:
         config = self._context.config
@@ -146,7 +146,7 @@ class HealthSupervisor:
                 node=context.node,
                 incarnation=member.incarnation,
                 voters_version=config.voters_version,
-                because=f"it has stopped all its resources because it is unhealthy: {self._describe_fault()}",
+                because=f"it has stopped all its resources because {self._describe_fault()}",
             )
             context.propose("gone", down)
 

@@ -54,7 +54,7 @@ def _summary(situation: Situation, cut: Cut) -> str:
     what = "nothing" if cut.traffic is Traffic.ALL else "no heartbeats"
     if cut.inbound:
         return f"{names} receives {what} from the other nodes"
-    return f"{names} is not heard by any other node"
+    return f"no other node receives heartbeats from {names}"
 
 
 def link_obstacle(config: Config, view: LiveView, node: NodeId) -> tuple[str, str] | None:
@@ -68,7 +68,7 @@ def link_obstacle(config: Config, view: LiveView, node: NodeId) -> tuple[str, st
     names, here = node_names(nodes, unheard), nodes[view.node]
     return (
         f"heartbeats from {names} do not reach {here.name} (UDP port {here.port}), although TCP is connected",
-        f"Run 'cluster status' on {names}, where the service may hang or wait for a new Raft log. "
+        f"Run 'cluster status' on {names}: the service may hang, or may have lost its Raft log. "
         f"Otherwise allow UDP port {here.port} in the firewalls, in both directions.",
     )
 

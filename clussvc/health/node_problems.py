@@ -75,7 +75,8 @@ def _not_current(situation: Situation) -> Problem:
         step = f"{repair} {step}" if missing or (tie and device) else repair
     elif hears_nobody and not view.tie:
         step = f"Otherwise, {step[0].lower()}{step[1:]}" if has_advice and not tie else step
-        step = f"If another node is running, incoming traffic may be blocked on {name}: check its firewall. {step}"
+        blocked = f"incoming traffic may be blocked on {name}: check its interfaces, cables and firewall"
+        step = f"If another node is running, {blocked}. {step}"
     return problem(
         code="no-quorum",
         health=Health.FAILED,
@@ -216,7 +217,7 @@ def _down(situation: Situation, node: Node) -> Problem:
     elif is_excluded(node, situation.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
-        step = f"It rejoins by itself once its links have worked for up to {PROBATION_MS_MAX // 1000} s."
+        step = f"It rejoins by itself within about {PROBATION_MS_MAX // 1000} s of the repair."
         step = f"Repair its links. {step}" if links else step
     elif outside := running_outside(node, situation.view):
         code, summary, cause = "node-down", "is running, but is not a member", "it cannot write its data directory"

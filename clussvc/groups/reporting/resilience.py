@@ -172,6 +172,8 @@ def problems_after(config: Config, loss: NodesDie, now_ms: int, checked: Config 
     problems = list(_placement_problems(config, projection)) or list(
         failure_warnings(config, projection.config, now_ms, starts_only=True).values()
     )
+    for name in map(config.node_name, loss.nodes):
+        problems = [problem.replace(f" {name} is down", f" {name} would be down") for problem in problems]
     yield from (f"Without {loss.what}, {each}" for each in problems)
     if not problems and _has_indirect_outages(config):
         warnings = assess(Comparison.of(config, projection)).warnings

@@ -86,8 +86,8 @@ class Cut:
             return f"Check the firewall, routes and switch port of {where} for what drops {traffic}."
         allow = f"Allow {self._ports(labels)} {path} in the firewalls."
         if self.traffic is Traffic.UDP:
-            return allow
-        return f"{allow} If it is open, check the MTU (large packets may be lost) and the certificates of {where}."
+            return f"{allow} If it is open, check for packet loss."
+        return f"{allow} If it is open, check packet loss, the MTU and the certificates of {where}."
 
     def _path(self, labels: Labels) -> str:
         node, peers = labels[self.node].name, node_names(labels, self.peers)

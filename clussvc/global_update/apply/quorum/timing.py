@@ -24,7 +24,7 @@ def maximum_lease_problem(before: Config, wanted: Config) -> str:
     if maximum_ms == before.maximum_lease_ms or not 0 < maximum_ms < least_ms:
         return ""
     limit = "MinimumLease" if least_ms > STEPS_MS[0] else "the shortest lease of the profile auto"
-    return f"{maximum_ms} ms is less than {limit}; choose at least {least_ms}, or 0 for no limit"
+    return f"{maximum_ms} ms is less than {limit}; choose at least {least_ms}, or 0 for {STEPS_MS[-1]} ms"
 
 
 def with_timing_settings(before: Config, wanted: Config, *, profile_set: bool) -> Config:

@@ -84,7 +84,7 @@ def describe_replica(node: str, timeline: int, progress: ReplicationProgress) ->
     elif node in progress.stalled:
         state = "is connected but has stopped acknowledging WAL"
     elif node in progress.on_probation:
-        state = f"streams timeline {timeline} on probation"
+        state = f"streams timeline {timeline} but must keep up for a while to count as in sync"
     else:
         state = f"streams timeline {timeline}"
     if node not in progress.replicas:
