@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.sites import nodes_in_site
@@ -55,6 +55,9 @@ SECOND_HEARTBEATS = 4.0
 """Intervals of silence after which the half that is not preferred queries the witness, or half a lease if that is
 longer. The two halves may have received their last heartbeats up to one interval apart.
 """
+
+ONE_WAY_HEARTBEATS = 3.25
+"""That half waits at least this long. The preferred half needs three intervals to learn that it is no longer heard."""
 
 OTHER_SITE_HEARTBEATS = 3.6
 """Intervals of silence before which a half outside the preferred site never queries the witness."""
@@ -259,14 +262,19 @@ class WitnessClient:
         partition = {self._node} & config.voters
         timing = config.timing
         for voter in config.voters - partition:
-            quiet_ms = table.quiet_from_ms(voter)
-            if quiet_ms is None:
+            heartbeat, quiet_ms = table.last(voter), table.quiet_from_ms(voter)
+            if heartbeat is None or quiet_ms is None or self._is_missed(config, heartbeat):
                 continue
             silent_at_ms = quiet_ms + int(SILENT_HEARTBEATS * timing.heartbeat_interval_ms)
             short_at_ms = table.lease_until_ms(voter) - int(LEASE_SHARE * timing.lease_ms)
             if not self._is_due(min(silent_at_ms, short_at_ms), now_ms):
                 partition.add(voter)
         return frozenset(partition)
+
+    def _is_missed(self, config: Config, heartbeat: Heartbeat) -> bool:
+        """Return whether a peer lacks two of this node's heartbeats. Both ends of a one-way cut then see the tie."""
+        limit_ms = 2 * config.timing.heartbeat_interval_ms
+        return any(report.node == self._node and report.silent_ms >= limit_ms for report in heartbeat.reports)
 
     def _is_preferred(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], leader: NodeId | None, now_ms: int
@@ -299,7 +307,8 @@ class WitnessClient:
         timing = config.timing
         contact_ms = self._last_contact_ms(config, table, config.voters - partition)
         wait_ms = max(int(SECOND_HEARTBEATS * timing.heartbeat_interval_ms), timing.lease_ms // 2)
-        return min(contact_ms + wait_ms, until_ms - int(LEASE_SHARE * timing.lease_ms))
+        earliest_ms = contact_ms + int(ONE_WAY_HEARTBEATS * timing.heartbeat_interval_ms)
+        return max(earliest_ms, min(contact_ms + wait_ms, until_ms - int(LEASE_SHARE * timing.lease_ms)))
 
     def _last_contact_ms(self, config: Config, table: HeartbeatTable, voters: frozenset[NodeId]) -> int:
         """Return when the last round trip with any of these voters ended. Their heartbeats may still be arriving."""

@@ -55,6 +55,19 @@ def test_a_one_way_cut_goes_to_the_half_that_hears_the_witness(
         world.run_until(lambda: all(world.online_on(group) in side for group in groups), limit_ms=5_000)
 
 
+@pytest.mark.parametrize("seed", range(1, 9))
+def test_a_deaf_idle_node_loses_although_it_reaches_the_witness_on_another_network(seed: int) -> None:
+    with World(nodes=2, seed=seed, log="raft", newest=True) as world:
+        world.form()
+        world.choose_witness()
+        group = world.make_group("web", {"app": []}, on="n1")
+        world.run_for(4_000 + 13 * seed)
+        world.cut_one_way("n1", "n2")
+        world.run_for(3_000)
+
+        assert (world.members(), world.online_on(group)) == ({"n1"}, "n1")
+
+
 def test_a_deaf_preferred_site_is_not_waited_for() -> None:
     with formed("witness") as world:
         assert world.do(SetNodeProperties(node=world.node("n2").id, common={"Site": "South"})) is None

@@ -117,7 +117,7 @@ def test_the_half_with_the_leader_queries_first_and_both_query_in_time() -> None
     assert without <= LAN.lease_ms * (1 - LEASE_SHARE)
 
 
-def test_a_node_whose_heartbeats_are_lost_queries_near_the_end_of_its_lease() -> None:
+def test_a_node_whose_heartbeats_are_lost_queries_once_the_peer_misses_two() -> None:
     """In a one-way partition the peer's heartbeats still arrive, but acknowledge nothing new."""
     harness = WitnessHarness(N2)
     began_ms = harness.now_ms
@@ -129,7 +129,7 @@ def test_a_node_whose_heartbeats_are_lost_queries_near_the_end_of_its_lease() ->
         query = harness.ask()
 
     assert query is not None
-    assert 0 < harness.until_ms - harness.now_ms <= LAN.lease_ms * LEASE_SHARE
+    assert 2 * BEAT_MS <= harness.now_ms - began_ms <= 3 * BEAT_MS
 
 
 @pytest.mark.parametrize(("heard", "drop"), [((N2,), N4), ((N3,), N4), ((N4,), N3)])

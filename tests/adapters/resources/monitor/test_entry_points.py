@@ -81,7 +81,7 @@ class Handle:
     def end_run(self) -> None:
         pass
 
-    still_busy = end_run
+    still_busy = wait_for_exits = end_run
 
     def kill_processes(self, limit_ms: int) -> tuple[int, ...]:
         return ()
