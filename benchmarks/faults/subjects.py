@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -15,7 +16,7 @@ from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.peers.patroni import Patroni
 from clussvc.membership.adaptive.policy import STEPS_MS
-from clussvc.model.settings import AUTO, AUTO_START_MS
+from clussvc.model.settings import AUTO, AUTO_START_MS, auto_timing
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, Node, WaitTimeout, eventually
 from tests.lab import replicated_database
@@ -147,12 +148,18 @@ def lease_ms(subject: Subject) -> int:
     return status["lease_ms"]
 
 
-def await_quiet_lease(subject: Subject) -> None:
-    """Give clussvc time to reach the lease of a quiet cluster, and restore its default settings."""
+def await_quiet_lease(subject: Subject, before_ms: int) -> None:
+    """Give clussvc time to reach the lease of a quiet cluster, and restore its default settings.
+
+    ``before_ms`` is the lease that the last fault left.
+    """
     if subject.cluster is None:
         return
     with contextlib.suppress(WaitTimeout):
         eventually(lambda: lease_ms(subject) <= subject.quiet_lease_ms, "the lease is short", timeout_s=LEASE_TIMEOUT_S)
+    if before_ms > subject.quiet_lease_ms:
+        # The longer detection time applies until the last long lease has run out.
+        time.sleep(auto_timing(before_ms).down_after_ms() / 1000)
     subject.cluster.command("/prop", "TimingQuietPeriod", "/usedefault")
 
 

@@ -50,12 +50,13 @@ def _sleep_until(at_s: float) -> None:
 
 def run(subject: Subject, entry: Entry, fault: str, *, owner_coordinates: bool, hold_s: float) -> Row:
     """Run a trial and return its results. The fault is still in place afterwards."""
+    before_ms = lease_ms(subject)
     nodes = assign_roles(subject, owner_coordinates=owner_coordinates)
     is_partial = isinstance(FAULTS[fault], Drop)
     limit_s = hold_s + entry.limit_s
     row: Row = {"roles": [node.name for node in nodes]}
     with subject.client() as answers, subject.watched() as spans:
-        await_quiet_lease(subject)
+        await_quiet_lease(subject, before_ms)
         eventually(lambda: spans and _is_stable(answers, 0.5), "the client is served before the fault")
         server = subject.server(nodes[0])
         time.sleep(random.random())

@@ -108,7 +108,8 @@ class HealthSupervisor:
             return ""
         if context.phase is NodePhase.MEMBER:
             assert context.config is not None
-            if not own.probe.unwritable and is_indispensable(
+            blocks_log = own.probe.unwritable and context.config.witness_open and len(context.voters) == 2
+            if not blocks_log and is_indispensable(
                 context.config, context.node, lambda resource: resources.groups.state_of(resource.id)
             ):
                 return ""

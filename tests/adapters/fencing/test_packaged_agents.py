@@ -104,7 +104,7 @@ def least(agent: str) -> dict[str, str]:
     ("agent", "given", "timeout_ms"),
     [
         ("fence_ipmilan", {}, 20_000),
-        ("fence_ipmilan", {"power_timeout": "45"}, 75_000),
+        ("fence_ipmilan", {"power_timeout": "45"}, 77_000),  # This includes the agent's power_wait of 2 s.
         ("fence_aws", {}, 90_000),
         ("fence_azure_arm", {}, 180_000),
     ],

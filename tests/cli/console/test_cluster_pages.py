@@ -338,7 +338,8 @@ def test_a_node_without_quorum_claims_nothing_about_the_others(console, page):
         expect(card(page, title)).to_contain_text("Unknown, because NODE1 has no quorum.")
     assert not console.query("Insight", "shutdown_check", "NODE2")["safe"]
     open_page(page, "Networks")
-    expect(page.locator("main .badge")).to_have_text(["Unknown"] * 4)
+    # The links are known from heartbeats, which need no quorum.
+    expect(page.locator("main .badge")).to_have_text(["Works"] * 6 + ["Unknown"] * 4)
     open_page(page, "Quorum and fencing")
     expect_text(page, re.compile("Lost.*CoordinatorUnknown"), ".stats")
     expect(card(page, "Tolerated failures")).to_contain_text("Unknown")

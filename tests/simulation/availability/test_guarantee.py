@@ -96,13 +96,14 @@ def votes_shrink_under_a_running_member():
     assert outcome.rule not in ("R1", "R2", "R3", "one owner"), outcome.what
 
 
-def sole_possible_owner_serves_until_another_of_its_groups_must_move():
+def sole_possible_owner_serves_until_another_of_its_groups_must_move(full_disk=False):
     with World(nodes=3, seed=1, log="raft") as world:
         pinned, movable = serving_follower(world), world.make_group("other", {"app": []}, on="n2")
         for node in (1, 3):
             assert world.do(RemovePossibleOwner(resource=world.resource("web app"), node=node)) is None
         world.run_until(lambda: world.online_on(movable) == "n2")
-        world.close_port("n2", to=True, by=True)
+        world.node("n2").disk.full = full_disk
+        world.close_port("n2", to=not full_disk, by=not full_disk)
         world.run_for(15_000)
         assert world.running_on(pinned) == {"n2"}
         world.fail_resource("other app")
@@ -224,6 +225,10 @@ def test_the_role_of_coordinator_does_not_circle_among_slow_disks(no_udp, slow_d
 )
 def test_the_quorum_disk_does_not_circle_among_nodes_that_cannot_serve(cut):
     endure(Case(nodes=4, quorum="disk-leases", cut=cut))
+
+
+def test_a_full_disk_stops_no_group_that_could_run_nowhere_else():
+    sole_possible_owner_serves_until_another_of_its_groups_must_move(full_disk=True)
 
 
 def test_the_patterns_are_all_graphs_with_one_distinguished_node():

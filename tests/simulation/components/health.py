@@ -142,7 +142,7 @@ class HealthWatchers:
         }
         if leader not in healthy or not is_majority(healthy, config.voters):
             return False
-        if not machine.disk.full and is_indispensable(known, machine.id):
+        if is_indispensable(known, machine.id):
             return False
         return machine.disk.full or not any(network.connected(machine.id, other) for other in healthy)
 
