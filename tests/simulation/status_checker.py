@@ -38,6 +38,8 @@ SAMPLE_MS = 250
 SAMPLES_PER_STATUS = 4
 """At every fourth sample one node is asked for its status, each in turn."""
 STATUS_DELAY_MS = 2_000
+UNREPORTED_MS = 10_000
+"""The time for the status to become true while some node cannot report to the log."""
 HISTORY_DELAY_MS = 1_000
 
 
@@ -145,6 +147,8 @@ class StatusChecker:
         world.checker.counts["statuses"] += 1
         is_member = _counts_as_member(machine)
         delay_ms = STATUS_DELAY_MS + 2 * self._longest_detection_ms if is_member else 0
+        if is_member and any(each.cannot_report for each in self._samples[-1 - delay_ms // SAMPLE_MS :]):
+            delay_ms = max(delay_ms, UNREPORTED_MS)
         recent = self._samples[-1 - delay_ms // SAMPLE_MS :]
         if is_member and (len(recent) == len(self._samples) or any(machine.id not in e.in_touch for e in recent)):
             return

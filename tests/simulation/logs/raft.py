@@ -33,6 +33,9 @@ CLUSTER = "simulated-cluster"
 Send = Callable[[NodeId, NodeId, bytes], None]
 """A function of sender, receiver and frame."""
 
+STALL_POLL_MS = 1_000
+"""How often a blocked log checks whether the stall of its disk was cut short."""
+
 
 @dataclass(slots=True)
 class _Member:
@@ -290,8 +293,9 @@ class RaftLog:
     def _step(self, machine: Machine, member: _Member) -> None:
         if not machine.awake:
             return
-        if member.blocked_until_us > self.world.scheduler.now_us:
-            self._wake(machine, member, (member.blocked_until_us - self.world.scheduler.now_us) / 1000)
+        blocked_ms = (member.blocked_until_us - self.world.scheduler.now_us) / 1000
+        if blocked_ms > 0 and (machine.disk.wait_us > 0 or blocked_ms < STALL_POLL_MS):
+            self._wake(machine, member, min(blocked_ms, STALL_POLL_MS))
             return
         # Disk requests of this step complete when the stall ends, and so does everything that depends on them.
         member.blocked_until_us = machine.disk.stalled_until_us
