@@ -81,7 +81,11 @@ class Administrator:
             if answered:
                 return
             answered.append(True)
-            if refusal is not None and refusal.code in ("outcome-unknown", "no-quorum") and attempt < self.attempts_max:
+            if (
+                refusal is not None
+                and refusal.code in ("outcome-unknown", "no-quorum", "disk-full")
+                and attempt < self.attempts_max
+            ):
                 again = request if refusal.code == "outcome-unknown" else world.new_request()
                 world.scheduler.later(500, lambda: self._ask(script, update, again, attempt + 1, then))
                 return
