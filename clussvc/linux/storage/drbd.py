@@ -159,7 +159,12 @@ class Device:
         return int(self.address > self.peer_address)
 
     def config_text(self, *, host: str, secret: str, timeout_s: int, rate_mb: int, failure_file: Path) -> str:
-        """Return the configuration. The caller has checked that no value needs quoting."""
+        """Return the configuration. The caller has checked that no value needs quoting.
+
+        drbd.conf(5) asks for a ``timeout`` below ``ping-int`` and ``connect-int``, but the modules (8.4 and 9) never
+        compare them: the first limits sends and requests, the second an idle link, and the third a connection attempt.
+        Longer intervals would delay failure detection and reconnects. A shorter timeout would drop a peer that is slow.
+        """
         is_9, fencing = self.version >= 9, "fencing resource-and-stonith;"
 
         def section(name: str, address: str, node_id: int) -> str:
@@ -301,7 +306,11 @@ class Metadata:
         return ("drbdmeta", "--force", str(self.minor), layout, self.disk, "internal", *words)
 
     def check_version(self) -> None:
-        """Raise ClusterError(``bad-disk``) if the loaded module cannot read the metadata. Also raises OSError."""
+        """Raise ClusterError(``bad-disk``) if the loaded module cannot read the metadata. Also raises OSError.
+
+        They are not converted: drbdmeta's ``md_convert_08_to_09`` erases the bitmap UUID, from which DRBD learns that
+        this disk is ahead of its peer. That is safe only for disks in sync, which a node that starts cannot know.
+        """
         block = read_superblock(self.disk)
         if block is not None and (block.version >= 9) != (self.version >= 9):
             raise ClusterError(
@@ -324,5 +333,6 @@ class Metadata:
 
     def create(self, label: int) -> None:
         """Write new metadata, in which the disk is blank. ``label`` is the 64-bit number that identifies the disk."""
+        self.check_version()  # create-md would convert those of another version, and the disk would not be blank.
         _must(*self._argv("create-md", *(("1",) if self.version >= 9 else ())))
         _must(*self._argv("write-dev-uuid", f"{label:016X}"))

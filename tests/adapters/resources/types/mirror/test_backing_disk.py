@@ -148,3 +148,5 @@ def test_drbd_9_keeps_its_node_id_and_other_versions_are_refused(tmp_path):
     metadata.check_version()
     with pytest.raises(drbd.ClusterError, match="install the module of DRBD 9"):
         drbd.Metadata(disk=str(disk), minor=7789, version=8).check_version()
+    with pytest.raises(drbd.ClusterError, match="install the module of DRBD 9"):
+        drbd.Metadata(disk=str(disk), minor=7789, version=8).create(1)
