@@ -91,5 +91,6 @@ def test_validate_create_back_up_and_recover(directory):
         sh(f"{recover}; systemctl; cluster admincert x /folder:- /wait:60", one)
         sh("cluster SHOP node NODE2 /evict")
         assert "Offline" in sh("cluster SHOP /addnodes /nodes:NODE2; cluster SHOP group G")
-        assert sh(f"cluster SHOP /restore:{directory}/b.zip /yes >/dev/null; cluster SHOP /export") == before
+        assert "administrators' certificates" in sh(f"cluster SHOP /restore:{directory}/b.zip /yes")
+        assert sh("cluster SHOP /export") == before
         eventually(lambda: "opens" in sh("cat /etc/app.key", one, code=None), "the application has its key again")
