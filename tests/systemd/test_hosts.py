@@ -121,14 +121,40 @@ def test_nothing_outlives_an_isolation_or_a_service_that_is_killed_as_a_whole(no
     owner.sh("cluster group move JOB node3 --wait")
     owner.sh("cluster res D /create /group:MOUNT /type:'OCF Agent' /priv Agent=ocf:heartbeat:Dummy state=/run/dummy")
     owner.sh("cluster res D /online /wait:60; test -e /run/dummy")
-    owner.sh("systemctl kill -s KILL clussvc || true; systemctl stop clussvc")
+    owner.sh("for signal in STOP KILL; do systemctl kill -s $signal monitors-clussvc clussvc || true; done")
+    owner.sh("systemctl stop clussvc")
     assert not owner.processes("member") and not owner.processes("job")
     owner.sh("test ! -e /run/dummy")
+    assert not owner.processes("monitors-clussvc")
     journal = "\n".join(owner.journal("--unit=job.timer", "--unit=member"))
     assert journal.rindex("Stopped job.timer") < journal.index("on client request"), "the unit's commands came first"
     assert "192.0.2.60" not in owner.sh("ip address") and "/run/work" not in owner.sh("cat /proc/mounts")
     owner.sh("systemctl start clussvc")
     wait_up(owner)
+
+
+def test_the_monitors_survive_a_kill_of_the_unit_and_release_before_the_failover(nodes: list[Host]) -> None:
+    """``clussvc release`` may take longer than a failover, so it never finishes here."""
+    *others, owner = nodes
+    drop_in = "/run/systemd/system/clussvc.service.d/slow.conf"
+    owner.write(drop_in, "[Service]\nExecStopPost=\nExecStopPost=sleep 1000\n")
+    for host in nodes:
+        host.install({"run-busy.mount": "[Mount]\nWhat=busy\nWhere=/run/busy\nType=tmpfs\n"})
+    start(owner, "BUSY", "run-busy.mount address=192.0.2.61/24")
+    owner.sh("systemd-run env --chdir=/run/busy sleep 1000")
+    owner.sh("cluster res E /create /group:BUSY /type:'OCF Agent' /priv Agent=ocf:heartbeat:Dummy state=/run/agent")
+    owner.sh("cluster res E /online /wait:60")
+    held = "(ls /run/agent; ip address; cat /proc/mounts) 2>&- | grep -oE '/run/agent|192.0.2.61|/run/busy' || true"
+    assert len(owner.sh(held).split()) == 3
+
+    owner.sh("systemctl kill -s KILL clussvc || true; systemctl stop --no-block clussvc")
+    wait(lambda: any(host.sh(held) for host in others), "the group starts elsewhere")
+    assert not owner.sh(held)
+
+    owner.sh(f"systemctl kill -s KILL clussvc || true; systemctl stop clussvc; rm {drop_in}")
+    owner.sh("systemctl daemon-reload; systemctl start clussvc")
+    wait_up(owner)
+    assert len(owner.processes("monitors-clussvc")) > 1
 
 
 def test_a_shutdown_hands_over_units_of_any_order(nodes: list[Host]) -> None:

@@ -24,6 +24,8 @@ from clussvc.model.errors import ClusterError
 REMOVE_RETRY_S: Final = 0.005
 """A process that was just killed may keep its cgroup busy for a moment."""
 FREEZE_POLL_MS: Final = 1
+MONITORS_UNIT_PREFIX: Final = "monitors-"
+"""Precedes the name of the service's systemd unit in that of its monitors' unit; see packaging/clussvc.service."""
 NO_FREEZER: Final = "the kernel has no cgroup v2 freezer, which needs Linux 5.2"
 
 

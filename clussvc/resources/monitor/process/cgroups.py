@@ -8,6 +8,9 @@
         r-<resource>         all processes of the resource
 ```
 
+If the service's systemd unit has started a unit for its monitors, ``clussvc-1f0c7a92/monitor`` is in that one instead.
+A monitor then survives a kill of the service's whole unit, and terminates its resources as after any crash (rule R4).
+
 A process starts in its parent's cgroup, so the monitor's children are *sorted*: moved to the cgroup of the resource
 whose tag they carry (:mod:`clussvc.resources.monitor.process.tags`). Sorting is not urgent. Until then the tag
 identifies the resource, and if the monitor crashes first, the process is found in ``monitor``, which by then contains
@@ -34,7 +37,7 @@ from typing import Final
 from urllib.parse import quote, unquote
 
 from clussvc.linux.files import replace_file
-from clussvc.linux.process.cgroups import NO_FREEZER, ControlGroup, own_group
+from clussvc.linux.process.cgroups import MONITORS_UNIT_PREFIX, NO_FREEZER, ControlGroup, find_group, own_group
 from clussvc.linux.process.exiting import ExitingProcesses
 from clussvc.linux.process.send_queues import list_queues, queues_of
 from clussvc.linux.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, ProcessInfo, marker_of
@@ -107,6 +110,8 @@ class MonitorCgroups:
         self._original: ControlGroup | None = None
         """The cgroup in which this process started."""
         self._base: ControlGroup | None = None
+        self._home: ControlGroup | None = None
+        """The parent of ``monitor``: ``_base``, or its namesake in the monitors' unit."""
         self._former = [ControlGroup(Path(line)) for line in self._read()]
         self._escaped = EscapedPids(run_dir)
         self._wanted = threading.Event()
@@ -125,20 +130,22 @@ class MonitorCgroups:
         try:
             own = own_group()
             base = ControlGroup(own.path / f"clussvc-{secrets.token_hex(4)}")
-            self._write([*self._former, base])
+            homes = [*_in_monitors_unit(base), base]
+            self._write([*self._former, *homes])
             base.make()
-            monitor = ControlGroup(base.path / "monitor")
-            monitor.make()
             ControlGroup(base.path / "resources").make()
         except (ClusterError, OSError) as error:
             if isinstance(error, ClusterError):
                 self.freezer_problem = error.message
             return  # The service has already logged a warning.
-        if not monitor.add(os.getpid()):
-            base.remove()
+        for home in homes:
+            if _move_in(home):
+                break
+            home.remove()
+        else:
             return
-        self._original, self._base = own, base
-        self.freezer_problem = "" if monitor.can_freeze() else NO_FREEZER
+        self._original, self._home, self._base = own, home, base
+        self.freezer_problem = "" if base.can_freeze() else NO_FREEZER
         sorter = threading.Thread(target=self._sort_when_wanted, name="sorter", daemon=True)
         assign(sorter, MONITOR)  # A call may be the one to start it.
         sorter.start()
@@ -148,7 +155,10 @@ class MonitorCgroups:
         self._escaped.record(())
         if self._base is None or self._original is None or not self._original.add(os.getpid()):
             return
-        self._write([group for group in (*self._former, self._base) if not group.remove(REMOVE_TIMEOUT_MS)])
+        self._write([group for group in (*self._former, *self._own()) if not group.remove(REMOVE_TIMEOUT_MS)])
+
+    def _own(self) -> list[ControlGroup]:
+        return [group for group in dict.fromkeys((self._home, self._base)) if group is not None]
 
     def of(self, resource: ResourceId) -> ControlGroup | None:
         """Return the cgroup of a resource, which may not exist yet; None without cgroup support."""
@@ -169,9 +179,11 @@ class MonitorCgroups:
         """Keep the kernel from sending what these frozen resources have written to their connections."""
         if self._base is None or not resources or not (queues := list_queues()):
             return
+        # A socket stays in the cgroup in which it was created, which is ``monitor`` before its process is sorted.
+        ancestor = Path(os.path.commonpath([group.path for group in self._own()]))
         for resource in resources:
             if (group := self.of(resource)) is not None:
-                self.held.hold(resource, queues_of(queues, group.members(), group.ids()), self._base.path)
+                self.held.hold(resource, queues_of(queues, group.members(), group.ids()), ancestor)
 
     def kill(self, spared: Collection[ResourceId] = ()) -> None:
         """Kill all members atomically, if the kernel supports that, except those of the ``spared`` resources."""
@@ -268,7 +280,7 @@ class MonitorCgroups:
         """Remove the cgroups of crashed monitors after their processes were killed."""
         if self._former and not self.exiting.remain():
             self._former = [group for group in self._former if not group.remove(REMOVE_TIMEOUT_MS)]
-            self._write([*self._former, *([self._base] if self._base is not None else [])])
+            self._write([*self._former, *self._own()])
 
     def sort_soon(self) -> None:
         """Schedule sorting after this process has forked."""
@@ -305,9 +317,9 @@ class MonitorCgroups:
         return {resource for _, resource in found}
 
     def _unsorted(self) -> list[tuple[int, ResourceId]]:
-        if self._base is None:
+        if self._home is None:
             return []
-        pids = ControlGroup(self._base.path / "monitor").direct_members() - {os.getpid()}
+        pids = ControlGroup(self._home.path / "monitor").direct_members() - {os.getpid()}
         return [(pid, resource) for pid in pids if (resource := self._owner(pid))]
 
     def _owner(self, pid: int) -> ResourceId | None:
@@ -353,6 +365,20 @@ class MonitorCgroups:
             self._file.unlink(missing_ok=True)
             return
         replace_file(self._file, "".join(f"{group.path}\n" for group in groups).encode())
+
+
+def _in_monitors_unit(base: ControlGroup) -> list[ControlGroup]:
+    """Return the namesake of a monitor's cgroup in the monitors' unit, if that unit is running."""
+    unit = find_group(f"/system.slice/{MONITORS_UNIT_PREFIX}{base.path.parent.name}")
+    return [ControlGroup(unit.path / base.path.name)] if unit is not None and unit.populated() else []
+
+
+def _move_in(home: ControlGroup) -> bool:
+    monitor = ControlGroup(home.path / "monitor")
+    with contextlib.suppress(OSError):
+        home.make()
+        monitor.make()
+    return monitor.add(os.getpid())
 
 
 def _kill(group: ControlGroup) -> None:

@@ -31,6 +31,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.process.cgroups import MONITORS_UNIT_PREFIX
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.service import systemctl
 from clussvc.resources.types.service.systemctl import Systemctl, UnitStatus
@@ -49,11 +50,11 @@ _reloading = threading.Lock()
 
 
 def own_unit() -> str:
-    """Return the unit that this process belongs to."""
+    """Return the unit of the service that this process belongs to."""
     with contextlib.suppress(OSError):
         found = re.search(r"/([^/\n]+\.service)(/|$)", Path("/proc/self/cgroup").read_text(), re.MULTILINE)
         if found:
-            return found[1]
+            return found[1].removeprefix(MONITORS_UNIT_PREFIX)
     return "clussvc.service"
 
 
