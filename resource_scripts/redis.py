@@ -34,6 +34,7 @@ END = "clussvc-end-of-check"
 INCLUDES_MAX = 8
 DURABLE = {"appendonly": "yes", "appendfsync": "always", "no-appendfsync-on-rewrite": "no"}
 LOCKED_OUT = ("-NOAUTH", "-NOPERM", "-WRONGPASS")
+protected: list[Path] = []
 accepted: list[tuple[str, str]] = []
 """The account and password that worked last. ConfigFile may have been changed for the next start."""
 
@@ -116,6 +117,8 @@ def online(resource: Any) -> None:
 def offline(resource: Any) -> None:
     """Stop cleanly, so that the server saves its data."""
     resource.stop_processes(resource.stop_left_ms())
+    if not protected:
+        return  # The start was interrupted, so the snapshot may not be the server's own.
     with contextlib.suppress(OSError):  # Without the stamp, the next start only makes a backup link.
         folder = resource.path_on_disk(resource.Folder)
         (folder / STAMP).symlink_to(_identity(folder / _file_names(resource)["dbfilename"]))
@@ -151,6 +154,7 @@ def _protect_snapshot(resource: Any, folder: Path) -> None:
             f" {names['appenddirname']} and {aof.name} away",
         )
     (folder / STAMP).unlink(missing_ok=True)
+    protected.append(snapshot)
 
 
 def _identity(snapshot: Path) -> str:

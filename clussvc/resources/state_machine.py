@@ -13,6 +13,8 @@ Every state transition in the lifecycle of a resource is decided here.
      +<--------------------------------------------------------------------+
 ```
 
+A planned stop also takes a resource offline that is still ONLINE PENDING.
+
 A FAILED resource is *dirty* until the monitor has terminated it. Only then may it be restarted, and only then does it
 count as stopped when its group is released. The restart policy decides as soon as a failure is reported. The decision
 is carried out once the dependents are down, the resource is terminated, and its restart backoff has passed.
@@ -124,6 +126,11 @@ class LocalResource:
         return self.state is ResourceState.OFFLINE or (self.state is ResourceState.FAILED and not self.dirty)
 
     @property
+    def can_stop_cleanly(self) -> bool:
+        """True if the resource is online or starting."""
+        return self.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
+
+    @property
     def reported_state(self) -> tuple[ResourceState, str]:
         """The state and detail reported to the cluster. A resource that waits for its restart is ONLINE_PENDING."""
         if self.idle and (self.stopped or (self.lacks_subnet and not self.detail)):
@@ -145,8 +152,9 @@ class LocalResource:
 
     def begin_offline(self, epoch: int) -> None:
         """Record that the monitor is told to take the resource offline. A clean stop resets the fail count."""
-        assert self.state is ResourceState.ONLINE, self.state
-        self.streak.failures = 0
+        assert self.can_stop_cleanly, self.state
+        if self.state is ResourceState.ONLINE:
+            self.streak.failures = 0
         self.epoch = epoch
         self.state, self.detail = ResourceState.OFFLINE_PENDING, ""
 

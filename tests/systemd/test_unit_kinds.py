@@ -8,7 +8,14 @@ from dataclasses import dataclass
 
 import pytest
 
-from clussvc.model.monitor_messages import KILLED_KEY, TakeOffline, TerminateResource, WarningChanged
+from clussvc.model.monitor_messages import (
+    KILLED_KEY,
+    BringOnline,
+    OpenResource,
+    TakeOffline,
+    TerminateResource,
+    WarningChanged,
+)
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources.types.service import systemctl
 from cluster_cli.lab.lab import REPOSITORY, eventually
@@ -137,6 +144,20 @@ def test_a_kill_in_a_planned_stop_is_reported(machine: Machine, driver: Driver, 
     driver.send(TakeOffline(resource=deaf.resource, epoch=1, reason=StateChangeReason.MOVE))
     assert "TimeoutStopSec" in driver.wait(WarningChanged, lambda report: report.key == KILLED_KEY).text
     assert not works(machine)
+
+
+def test_a_unit_that_is_still_starting_stops_cleanly(machine: Machine, driver: Driver) -> None:
+    machine.write("/run/loading", "trap 'sleep 3; touch /run/saved; exit' TERM; sleep 7777 & wait\n")
+    machine.install({"loading.service": "[Service]\nType=notify\nKillMode=mixed\nExecStart=sh /run/loading\n"})
+    loading = service("loading")
+    driver.send(OpenResource(spec=loading))
+    driver.send(BringOnline(resource=loading.resource, epoch=1))
+    eventually(lambda: works(machine), "it is loading")
+    driver.send(TakeOffline(resource=loading.resource, epoch=1, reason=StateChangeReason.MOVE))
+    driver.wait_state(loading, ResourceState.OFFLINE)
+    machine.run("test", "-e", "/run/saved", check=True)
+    assert not works(machine)
+    assert KILLED_KEY not in [report.key for report in driver.received(WarningChanged)]
 
 
 def test_a_job_that_two_resources_activate_runs_with_either(machine: Machine, driver: Driver) -> None:

@@ -389,7 +389,7 @@ class Sequencer:
     ) -> None:
         local.start_at_ms = None
         local.start_reason = reason
-        if local.state is ResourceState.ONLINE:
+        if local.state is ResourceState.ONLINE or (local.state is ResourceState.ONLINE_PENDING and reason.is_planned):
             below = {one: self.locals[one] for one in resource.depends_on}
             failed = [one for one, each in below.items() if each.state is ResourceState.FAILED]
             if failed and is_blocked_by(resource, [*failed, *(one for one, each in below.items() if each.idle)]):
@@ -448,7 +448,7 @@ class Sequencer:
                 deleted in deletions.needed or local.state is ResourceState.OFFLINE_PENDING
             ):
                 continue
-            elif deleted in deletions.tombstones and local.state is ResourceState.ONLINE and ready(deleted):
+            elif deleted in deletions.tombstones and local.can_stop_cleanly and ready(deleted):
                 local.begin_offline(self.epoch)
                 step.commands.append(
                     TakeOffline(resource=deleted, epoch=self.epoch, reason=StateChangeReason.ADMINISTRATOR)

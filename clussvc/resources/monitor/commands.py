@@ -144,8 +144,6 @@ class CommandHandler:
             case TerminateResource():
                 slot.epoch, slot.queued = command.epoch, None
                 slot.handle.reason = command.reason
-                if slot.state is ResourceState.ONLINE_PENDING and slot.handle.has_live_server:
-                    slot.handle.report_kill("it had not finished starting")
                 self._resumer.discard_group(slot)
                 self._states.terminate(slot, ResourceState.OFFLINE, "")
             case ResumeResource():
@@ -228,6 +226,8 @@ class CommandHandler:
                 slot.call.timeout_ms = max(slot.call.timeout_ms, slot.spec.pending_timeout_ms)
             self._states.report_state(slot)
             self._states.advance(slot)
+        elif slot.state is ResourceState.ONLINE_PENDING and command.reason.is_planned:
+            self._states.stop_starting(slot)
         else:
             if slot.state is ResourceState.ONLINE:
                 slot.handle.report_kill("an earlier call of the resource has not returned")

@@ -130,6 +130,7 @@ class EntryPoints:
         slot.check_space = _space_check(slot, instance)
         slot.poll_timeout_ms = _poll_timeout_ms(instance)
         slot.suspension_obstacle = _suspension_obstacle(slot)
+        slot.has_started = True
 
     def _stop_unmanaged_service(self, slot: ResourceSlot, instance: TypeInstance) -> None:
         """Stop a service that the cluster did not start. It may have other settings, or also run on another node."""

@@ -248,11 +248,6 @@ class ResourceHandle:
                 self.suspended = False
             return not self.suspended
 
-    @property
-    def has_live_server(self) -> bool:
-        """Whether an essential process of this run is alive."""
-        return any(process.ended is None for process, _ in self._essential)
-
     def describe_exit(self) -> str:
         """Describe the exit of an essential process of this run; empty if all of them are alive."""
         return next((self._describe_end(*each) for each in self._essential if each[0].ended is not None), "")
@@ -269,6 +264,16 @@ class ResourceHandle:
                 if caller is call and process.pid in self._processes:
                     with contextlib.suppress(OSError):
                         os.killpg(process.pid, signal.SIGKILL)
+
+    def interrupt_command_of(self, call: Call) -> bool:
+        """Send SIGTERM to the command for which a call is waiting, but not to its children. Return whether it waits."""
+        with self._lock:
+            commands = [process for process, caller in self._commands.items() if caller is call]
+            for process in commands:
+                if process.pid in self._processes:
+                    with contextlib.suppress(OSError):
+                        os.kill(process.pid, signal.SIGTERM)
+        return bool(commands)
 
     def end_run(self) -> None:
         """Refuse all further starts."""

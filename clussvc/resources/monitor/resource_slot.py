@@ -20,6 +20,9 @@ class TypeInstance(Protocol):
     @property
     def knows_its_service(self) -> bool: ...
 
+    @property
+    def stop_during_start(self) -> str: ...
+
     def check_again(self) -> None: ...
 
     def open(self) -> None: ...
@@ -134,6 +137,10 @@ class ResourceSlot:
     """Set by the worker that opens the resource."""
     call: Call | None = None
     """The running entry point, other than terminate."""
+    stop_call: Call | None = None
+    """A planned stop that runs beside the online call. It becomes ``call`` when that returns."""
+    has_started: bool = False
+    """Whether the online call of this run has succeeded. Set by its worker."""
     hung: int = 0
     """Number of timed-out calls that have not returned. The resource is in hang mode while there are any."""
     termination: Termination | None = None

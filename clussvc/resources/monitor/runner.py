@@ -11,6 +11,7 @@ of these only post callbacks to the main loop.
   =============  =====================================================================================
   Offline        BringOnline: close the old instance, create and open a new one, online, is_alive -> Online
   Online Pend.   no progress for pending_timeout -> terminated, then Failed; a failure -> Failed at once
+  Online Pend.   a planned TakeOffline: see ``calls.interrupted_start`` -> Offline
   Online         looks_alive false -> is_alive; is_alive false, a process exits, failed() -> Failed
   any            TakeOffline: offline, then kill what is left -> Offline; an error or timeout -> terminate
   any            TerminateResource: abort the call, terminate, kill processes, undo records -> Offline
@@ -24,7 +25,7 @@ Invariants:
 
 * Nothing starts without a lease, under an epoch older than the newest one seen for the group, or between a lease expiry
   and the service's acknowledgement of it.
-* Only one entry point of a resource runs at a time, apart from terminate and an aborted health check.
+* Only one entry point of a resource runs at a time, apart from terminate and an aborted start or health check.
 * The processes of a suspended resource are thawed only by ResumeResource, under the same conditions as a start.
 * A call that times out puts its resource into *hang mode*. Requests are refused until the call returns, and whatever it
   did meanwhile is then undone.

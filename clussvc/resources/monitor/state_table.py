@@ -16,10 +16,12 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import BringOnline, LogLevel, MonitorReport, ResourceLogged, ResourceReported
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.resources.monitor.calls.interrupted_start import stop_during_start
 from clussvc.resources.monitor.calls.timeouts import CallTracker, short_timeout_ms
 from clussvc.resources.monitor.calls.workers import Call, CallKind, CallOutcome, CallPool
 from clussvc.resources.monitor.entry_points import TERMINATE_TIMEOUT_MS, EntryPoints
 from clussvc.resources.monitor.failsafe.terminator import abort_calls
+from clussvc.resources.monitor.handle import KILL_MARGIN_MS
 from clussvc.resources.monitor.poll_schedule import Poll, PollKind, PollSchedule
 from clussvc.resources.monitor.process.tags import ProcessTags
 from clussvc.resources.monitor.resource_slot import ResourceSlot, Termination
@@ -64,7 +66,7 @@ class StateTable:
     def begin_online(self, slot: ResourceSlot, permit: int, reason: StateChangeReason) -> None:
         """Start a resource under a permit from the start gate."""
         slot.state = ResourceState.ONLINE_PENDING
-        slot.want_open = False
+        slot.want_open = slot.has_started = False
         slot.suspension, slot.not_suspended, slot.unreported_failure, slot.ignored_failure = None, "", "", ""
         expected = slot.expected is not None and slot.want_expect is None
         slot.expected = slot.want_expect = None
@@ -72,6 +74,17 @@ class StateTable:
         self.report_state(slot)
         work = partial(self._entry.arrive if expected else self._entry.online, slot)
         self.calls.begin(slot, CallKind.ONLINE, work, slot.spec.pending_timeout_ms)
+
+    def stop_starting(self, slot: ResourceSlot) -> None:
+        """Begin the planned stop of a resource whose online call has not returned."""
+        start = slot.call
+        if start is None or start.aborted or not start.started:
+            self.terminate(slot, ResourceState.OFFLINE, "")
+            return
+        slot.state = ResourceState.OFFLINE_PENDING
+        self.report_state(slot)
+        work = partial(stop_during_start, self._entry, slot, start)
+        self.calls.begin(slot, CallKind.OFFLINE, work, slot.spec.pending_timeout_ms + KILL_MARGIN_MS)
 
     # --- Outcomes of calls --------------------------------------------------------------------------------------------
 
@@ -92,6 +105,8 @@ class StateTable:
             self._closed(slot, outcome)
         elif call.kind is CallKind.RESUME:
             self._resumed(slot, call, outcome)
+        elif call.kind is CallKind.ONLINE and slot.call is not None and not slot.call.aborted:
+            return  # A planned stop has taken over.
         elif call.aborted or call.timed_out:
             if call.kind is CallKind.POLL and slot.state is ResourceState.ONLINE and slot.entry_lock.locked():
                 slot.entry_lock = threading.Lock()  # The abort may have kept the poll from releasing it.
@@ -156,6 +171,8 @@ class StateTable:
             self.terminate(
                 slot, ResourceState.OFFLINE, f"offline failed, so it was terminated: {describe_error(outcome)}"
             )
+        elif not slot.has_started:
+            self.terminate(slot, ResourceState.OFFLINE, "")  # This undoes what is left of the start.
         else:
             slot.state = ResourceState.OFFLINE
             self.report_state(slot)
@@ -388,11 +405,12 @@ class StateTable:
     def progressed(self, resource: ResourceId, checkpoint: str, call: Call | None) -> None:
         """Restart the pending timeout after a progress report. ``call`` is the call that reported, if any."""
         slot = self.slots.get(resource)
-        if slot is None or not slot.state.pending or slot.call is None or slot.call.timed_out:
+        current = None if slot is None else slot.stop_call or slot.call
+        if slot is None or not slot.state.pending or current is None or current.timed_out:
             return
-        if call is not None and call is not slot.call:
+        if call is not None and call is not current:
             return  # The report comes from an aborted call of an earlier request.
-        slot.call.since_ms = monotonic_ms()
+        current.since_ms = monotonic_ms()
         self.report_state(slot, f"checkpoint {checkpoint}")
 
     def failed(self, resource: ResourceId, run: int, reason: str) -> None:

@@ -63,6 +63,7 @@ class ServerType(ResourceType):
         if problems := self._missing_prerequisites(self.values, self.address):
             raise ClusterError("not-ready", "; ".join(problems))
         self.start()
+        self.stop_during_start = "offline"
         self.resource.wait_until(self.health_check, every_ms=POLL_INTERVAL_MS)
 
     def offline(self) -> None:

@@ -45,7 +45,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, ClassVar, Final, Protocol, TypeVar
+from typing import Any, ClassVar, Final, Literal, Protocol, TypeVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
@@ -471,6 +471,12 @@ class ResourceType(ABC):
 
     checker_ignores: ClassVar[frozenset[str]] = frozenset()
     """For built-in types: properties whose stored values cannot fail ``check_config`` where the resource is offline."""
+
+    stop_during_start: Literal["signal", "offline", "finish"] = "signal"
+    """How a planned stop treats an unfinished ``online``, which may change the value as it proceeds. ``signal`` aborts
+    the call and sends SIGTERM to the processes. ``offline`` calls that method in between. ``finish`` waits for the
+    call, up to the pending timeout.
+    """
 
     forks_directly: ClassVar[bool] = True
     """False if only ``start_process`` and ``run`` can leave processes behind. Subclasses do not inherit it."""

@@ -74,6 +74,7 @@ class Leadership(ResourceType):
             checked, replica = replica, self._wait_for(lambda: self._candidate(name), limit_s, CANDIDATE_POLL_MS)
             if not checked.runs:
                 require_current_data(self.resource, limit_s * 1000)
+        self.stop_during_start = "finish"
         self._replica = replica
         self.resource.remember(replica.remains)
         with self._waiting_for(replica):

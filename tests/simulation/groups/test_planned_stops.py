@@ -7,6 +7,7 @@ from clussvc.global_update import updates
 from clussvc.groups.owner import deleted
 from clussvc.membership import admission
 from clussvc.model.monitor_messages import TakeOffline
+from clussvc.model.states import ResourceState
 from tests.simulation.components import monitors
 from tests.simulation.world import World
 
@@ -56,8 +57,18 @@ STOPS = {
 }
 
 
+def begin_slow_start(world):
+    world.behaviour.start_ms = (60_000, 60_000)
+    assert world.do(updates.RestartResources(group=world.web)) is None
+    world.run_until(lambda: world.config.resources[world.order[0]].state is ResourceState.ONLINE_PENDING)
+    world.stops.clear()
+
+
+@pytest.mark.parametrize("is_starting", [False, True])
 @pytest.mark.parametrize("how", STOPS)
-def test_resources_stop_in_order_and_in_their_own_time(world, how):
+def test_resources_stop_in_order_and_in_their_own_time(world, how, is_starting):
+    if is_starting:
+        begin_slow_start(world)
     STOPS[how](world)
     world.run_for(3 * STOP_MS + 2_000)
 

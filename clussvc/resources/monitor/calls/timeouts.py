@@ -63,9 +63,12 @@ class CallTracker:
             slot.resume_call = call
         if kind in _UNTHROTTLED:
             return self._pool.submit(call)
+        call.adopt = slot.handle.adopt
+        if kind is CallKind.OFFLINE and slot.call is not None and slot.call.kind is CallKind.ONLINE:
+            slot.stop_call = call
+            return self._pool.submit_throttled(call)
         assert slot.call is None, f"{slot.call} of {slot.spec.resource} still runs"
         slot.call = slot.handle.call = call
-        call.adopt = slot.handle.adopt
         return self._pool.submit_throttled(call)
 
     def returned(self, call: Call) -> ResourceSlot | None:
@@ -76,7 +79,10 @@ class CallTracker:
         if call.timed_out:
             slot.hung -= 1
         if slot.call is call:
-            slot.call = slot.handle.call = None
+            slot.call = slot.handle.call = slot.stop_call
+            slot.stop_call = None
+        elif slot.stop_call is call:
+            slot.stop_call = None
         return slot
 
     def withdraw(self, slot: ResourceSlot, call: Call) -> bool:

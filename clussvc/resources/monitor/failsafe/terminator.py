@@ -68,8 +68,8 @@ class Outcome:
 
 def abort_calls(slot: ResourceSlot) -> Call | None:
     """Abort the calls of a resource that is about to be terminated, and return the one that may still change most."""
-    call = slot.call
-    calls = [slot.resume_call, slot.suspend_call, call if call is not None and call.kind in ABORTABLE else None]
+    stop, call = slot.stop_call, slot.call  # The main loop may move a call from the first field to the second.
+    calls = [slot.resume_call, slot.suspend_call, call if call is not None and call.kind in ABORTABLE else None, stop]
     running = [each for each in calls if each is not None]
     for each in running:
         each.abort()

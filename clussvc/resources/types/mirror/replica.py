@@ -111,6 +111,7 @@ class MirrorReplica(ResourceType):
 
     def online(self) -> None:
         """Attach the disk. A blank disk is prepared first, and any other foreign disk is refused."""
+        self.stop_during_start = "offline"
         resource = self.resource
         if not resource.instance:
             raise ClusterError("not-parallel", "a replica runs on both nodes: set GroupType=parallel on its group")

@@ -157,6 +157,7 @@ class PostgreSQLPrimary(ResourceType):
                 kept.nodes, term=copies.term, timeline=timeline, read_quorum=kept.read_quorum
             )
         server = layout.postmaster_pid()
+        self.stop_during_start = "finish"
         self._record = {"folder": str(layout.directory), "port": layout.port, "user": layout.user}
         self._record |= {"server": server, "started": started_at(server)}
         self.resource.remember(self._record)

@@ -254,6 +254,7 @@ class PostgreSQLReplica(ResourceType):
         self._upstream.refuse_restore()
         self._process = process = ServerProcess(self._local)
         process.start()
+        self.stop_during_start = "offline"
         self._follower = follower = Follower(self._local, process, self._cloner)
         process.await_ready()
         if not process.settings.origin.is_own and self._upstream.is_listening():

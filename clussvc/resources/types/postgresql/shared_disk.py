@@ -168,6 +168,7 @@ class PostgreSQL(ResourceType):
 
     def online(self) -> None:
         """Check the data directory, start the server, and wait until it answers a query."""
+        self.stop_during_start = "offline"
         directory, user = self._data_directory(), self._text("User")
         if self.resource.properties["Initialize"]:
             if data.is_empty(directory):

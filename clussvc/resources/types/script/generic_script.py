@@ -300,6 +300,7 @@ class GenericScript(ResourceType):
 
     def online(self) -> None:
         """Call the script's ``online``."""
+        self.stop_during_start = "offline"
         if not self._path:
             raise ClusterError(
                 "bad-property", "ScriptFilepath is not set: set it with /priv ScriptFilepath=/path/to/script.py"

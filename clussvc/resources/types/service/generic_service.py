@@ -140,6 +140,7 @@ class GenericService(ResourceType):
 
     def online(self) -> None:
         """Start the service and wait until the system reports it as running."""
+        self.stop_during_start = "offline"
         service = self._service()
         if isinstance(service, SystemdUnit):
             self.resource.remember({"unit": self._name()})

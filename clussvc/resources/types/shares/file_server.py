@@ -87,6 +87,7 @@ class FileServer(ResourceType):
 
     def online(self) -> None:
         """Start Samba at the addresses of the group."""
+        self.stop_during_start = "offline"
         server = server_at(self.resource)
         self.resource.remember({"folder": str(server.directory)})
         self._server = server

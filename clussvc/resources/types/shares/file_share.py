@@ -184,6 +184,7 @@ class FileShare(ResourceType):
 
     def online(self) -> None:
         """Add the share to its server. Without a File Server, the first share at an address starts one."""
+        self.stop_during_start = "offline"
         self._directory()  # A missing disk is reported before a missing address.
         server = server_at(self.resource)
         with server.shares.starting(self.resource.id):

@@ -158,6 +158,7 @@ class NFSShare(ResourceType):
 
     def online(self) -> None:
         """Start the server and wait until it replies. The grace period begins then."""
+        self.stop_during_start = "offline"
         where, properties = addresses(self.resource)[0], self._properties()
         taken = missing(programs=(PROGRAM,), ports=(NFS_PORT,), address=where)
         if taken:

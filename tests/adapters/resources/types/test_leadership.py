@@ -22,17 +22,19 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.resources.replicas import Primary
-from clussvc.model.states import ResourceState
+from clussvc.model.states import ResourceState, StateChangeReason
 from tests.adapters.resources.conftest import SLOWNESS, Driver, alive, read_pid, spec, wait_until
 
 ONLINE, OFFLINE, FAILED = ResourceState.ONLINE, ResourceState.OFFLINE, ResourceState.FAILED
 LEAD = spec("lead", "Leadership", group="lead", Of="Copy", CopyTimeout=1, pending_timeout_ms=30_000 * SLOWNESS)
 SCRIPT = """
+import time
 from pathlib import Path
 here = Path(__file__).parent
 
 def note(what):
     (here / "role").write_text(what)
+    time.sleep(1.5 if what == "leads" and (here / "slow").exists() else 0)
     return not (here / "refuses").exists()
 
 def online(resource):
@@ -83,6 +85,17 @@ def test_a_replica_is_promoted_and_demoted_and_follows_a_new_primary(driver, cop
 
     driver.send(OpenResource(spec=replace(copy, leader=Primary(node="NODE2", address="192.0.2.2", term=2))))
     wait_until(lambda: role.read_text() == "follows NODE2 at 192.0.2.2")
+
+
+def test_a_planned_stop_lets_a_promotion_finish_and_then_demotes(driver, copy, tmp_path):
+    (tmp_path / "slow").touch()
+    driver.send(OpenResource(spec=LEAD))
+    driver.send(BringOnline(resource=LEAD.resource, epoch=1))
+    driver.send(SyncSetAnswered(resource=LEAD.resource, ticket=driver.wait(SyncSetRequested).ticket, term=1))
+    wait_until(lambda: (tmp_path / "role").read_text() == "leads")
+    driver.send(TakeOffline(resource=LEAD.resource, epoch=1, reason=StateChangeReason.ADMINISTRATOR))
+    driver.wait_state(LEAD, OFFLINE)
+    assert (tmp_path / "role").read_text() == "copy" and alive(read_pid(tmp_path / "pid"))
 
 
 @pytest.mark.parametrize("how", [TerminateResource, TakeOffline])

@@ -1,21 +1,30 @@
 """The contract of planned stops: each type and bundled script has the resource's own timeout, and reports a kill."""
 
 import inspect
-import runpy
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from clussvc.model.monitor_messages import KILLED_KEY, TakeOffline, WarningChanged
+from clussvc.model.monitor_messages import (
+    KILLED_KEY,
+    BringOnline,
+    EverythingTerminated,
+    OpenResource,
+    TakeOffline,
+    TerminateEverything,
+    WarningChanged,
+)
+from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources.types.catalogue import BUILT_IN, TypeCatalogue
-from tests.adapters.resources.conftest import spec, wait_until
+from tests.adapters.resources.conftest import Driver, marked, spec, wait_until
+from tests.adapters.resources.types import stand_in_monitor
 
 SCRIPTS = {path.name: path for path in (Path(__file__).parents[4] / "resource_scripts").glob("[!_]*.py")}
 OWN_TIMEOUT = {"Container": "StopTimeout", "Notify Command": "_timeout_ms", "OCF Agent": "run_long_action"}
 DELEGATES = {
-    "BGP Speaker": "super().offline",
     "PostgreSQL Copy": "shut_down",
     "PostgreSQL Leader": "_shut_down",
     "Leadership": "demote",
@@ -33,76 +42,145 @@ def stop(*_):
     time.sleep(float(sys.argv[2]))
     open(sys.argv[1] + "/clean", "w")
     sys.exit()
-for number in signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR1:
+for number in signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGUSR1:
     signal.signal(number, stop)
 open(sys.argv[1] + "/ready", "w")
 time.sleep(1000)
 """
 SCRIPT = """
-import runpy
+import os, runpy
 bundled = runpy.run_path({path!r}) if {path!r} else {{}}
 def online(resource):
     for name, value in {{**bundled.get("DEFAULTS", {{}}), "Folder": {directory!r}}}.items():
         resource.add_property(name, value)
     bundled.get("masters", []).append(resource.start_process({argv!r}))
+    resource.wait_until(lambda: os.path.exists({loaded!r}))
 def offline(resource):
     bundled.get("offline", bool)(resource)
 def is_alive(resource): return True
 looks_alive = is_alive
 """
-WITH_SERVER = ["Generic Application", "Generic Script", *sorted(SCRIPTS.keys() - NO_SERVER)]
+BLOCKED_ONCE = """
+import pathlib, time
+tried = pathlib.Path(__file__).with_name("tried")
+def online(resource):
+    resource.start_process(["sleep", "999"])
+    if not tried.exists():
+        tried.touch()
+        {step}
+looks_alive = is_alive = lambda resource: True
+"""
+SCRIPTED = ["Generic Script", *sorted(SCRIPTS.keys() - NO_SERVER)]
+WITH_SERVER = [*stand_in_monitor.TYPES, *SCRIPTED]
+
+online_or_starting = pytest.mark.parametrize("is_starting", [False, True], ids=["online", "starting"])
 
 
-@pytest.mark.parametrize("name", sorted({*BUILT_IN, *SCRIPTS} - NO_SERVER))
+@pytest.fixture
+def driver(tmp_path):
+    made = Driver(tmp_path / "run", command=(sys.executable, "-P", stand_in_monitor.__file__)).start()
+    yield made
+    made.finish()
+
+
+@pytest.mark.parametrize("name", sorted({*BUILT_IN} - NO_SERVER - {*WITH_SERVER}))
 def test_offline_takes_its_limit_from_the_resource(name):
-    """This reads the source, so that it also covers the types whose servers are not installed."""
-    of_script = runpy.run_path(str(SCRIPTS[name])).get("offline") if name in SCRIPTS else None
-    offline = of_script or TypeCatalogue().find("Generic Script" if name in SCRIPTS else name).offline
+    """This reads the source of the types whose servers a stand-in cannot replace."""
+    offline = TypeCatalogue().find(name).offline
 
     assert (OWN_TIMEOUT | DELEGATES).get(name, "stop_left_ms") in inspect.getsource(offline)
 
 
-def stop_all(driver, tmp_path, reason, *, needs_s, timeout_ms):
-    """Stop a stand-in server with each ``offline``. Return the clean exits and the reported kills."""
-    (tmp_path / "server.py").write_text(SERVER)
-    resources = []
-    for number, name in enumerate(WITH_SERVER):
-        directory = tmp_path / str(number)
-        directory.mkdir()
-        argv = [sys.executable, "-S", str(tmp_path / "server.py"), str(directory), str(needs_s)]
+def start(driver, directory, name, *, needs_s, timeout_ms, is_starting):
+    """Start a stand-in server. With ``is_starting``, it never becomes ready."""
+    directory.mkdir()
+    (directory / "server.py").write_text(SERVER)
+    argv = [sys.executable, "-S", str(directory / "server.py"), str(directory), str(needs_s)]
+    loaded = str(directory / ("never" if is_starting else "ready"))
+    if name in SCRIPTED:
         script = directory / "script.py"
-        script.write_text(SCRIPT.format(path=str(SCRIPTS.get(name, "")), argv=argv, directory=str(directory)))
-        kind, values = (
-            ("Generic Script", {"ScriptFilepath": str(script)}) if number else (name, {"CommandLine": " ".join(argv)})
+        script.write_text(
+            SCRIPT.format(path=str(SCRIPTS.get(name, "")), argv=argv, directory=str(directory), loaded=loaded)
         )
-        resources.append(spec(name, kind, pending_timeout_ms=timeout_ms, **values))
-        assert driver.online(resources[-1]).state is ResourceState.ONLINE
-        wait_until((directory / "ready").exists, "the server handles signals")
+        resource = spec(name, "Generic Script", ScriptFilepath=str(script))
+    else:
+        defaults = complete_private(TypeCatalogue().find(name).info, {})
+        resource = spec(name, name, **{**defaults, "CommandLine": " ".join(argv), "Loaded": loaded})
+    driver.renew_lease()
+    driver.send(OpenResource(spec=replace(resource, pending_timeout_ms=100_000)))
+    driver.send(BringOnline(resource=resource.resource, epoch=1))
+    if not is_starting:
+        report = driver.wait_state(resource, ResourceState.ONLINE, ResourceState.FAILED)
+        assert report.state is ResourceState.ONLINE, report
+    wait_until((directory / "ready").exists, f"the server of {name} handles signals")
+    return replace(resource, pending_timeout_ms=timeout_ms)
+
+
+def stop_all(driver, tmp_path, reason, names=WITH_SERVER, **options):
+    """Stop a stand-in server with each ``offline``. Return the clean exits and the reported kills."""
+    resources = [start(driver, tmp_path / str(number), name, **options) for number, name in enumerate(names)]
     for resource in resources:
+        driver.send(OpenResource(spec=resource))
         driver.send(TakeOffline(resource=resource.resource, epoch=1, reason=reason))
-    running, killed = set(WITH_SERVER), set()
+    running, killed = set(names), set()
     while running:
         report = driver.next(lambda _: True, limit_s=120)
         if isinstance(report, WarningChanged) and report.key == KILLED_KEY and report.resource in running:
             killed.add(report.resource)
         elif getattr(report, "state", None) is ResourceState.OFFLINE:
             running.discard(report.resource)
-    return {name for number, name in enumerate(WITH_SERVER) if (tmp_path / f"{number}/clean").exists()}, killed
+    return {name for number, name in enumerate(names) if (tmp_path / f"{number}/clean").exists()}, killed
 
 
-def test_a_slow_server_stops_cleanly(driver, tmp_path):
-    outcome = stop_all(driver, tmp_path, StateChangeReason.MOVE, needs_s=12, timeout_ms=100_000)
+@online_or_starting
+def test_a_slow_server_stops_cleanly(driver, tmp_path, is_starting):
+    outcome = stop_all(
+        driver, tmp_path, StateChangeReason.MOVE, needs_s=12, timeout_ms=100_000, is_starting=is_starting
+    )
 
     assert outcome == (set(WITH_SERVER), set())
 
 
-def test_a_kill_is_reported_before_the_end_of_the_stop(driver, tmp_path):
-    outcome = stop_all(driver, tmp_path, StateChangeReason.SHUTDOWN, needs_s=999, timeout_ms=6_000)
+@online_or_starting
+def test_a_kill_is_reported_before_the_end_of_the_stop(driver, tmp_path, is_starting):
+    outcome = stop_all(
+        driver, tmp_path, StateChangeReason.SHUTDOWN, needs_s=999, timeout_ms=6_000, is_starting=is_starting
+    )
 
     assert outcome == (set(), set(WITH_SERVER))
 
 
 def test_a_failover_waits_only_for_servers_that_save_data(driver, tmp_path):
-    outcome = stop_all(driver, tmp_path, StateChangeReason.FAILOVER, needs_s=16, timeout_ms=100_000)
+    names = ["Generic Application", *SCRIPTED]
+    outcome = stop_all(
+        driver, tmp_path, StateChangeReason.FAILOVER, names, needs_s=16, timeout_ms=100_000, is_starting=False
+    )
 
     assert outcome == ({"mariadb.py", "mosquitto.py", "redis.py"}, set())
+
+
+def test_a_release_ends_the_stop_of_a_starting_resource_at_once(driver, tmp_path):
+    resource = start(driver, tmp_path / "0", "Generic Script", needs_s=999, timeout_ms=100_000, is_starting=True)
+    driver.send(TakeOffline(resource=resource.resource, epoch=1, reason=StateChangeReason.MOVE))
+    driver.wait_state(resource, ResourceState.OFFLINE_PENDING)
+    driver.send(TerminateEverything(ticket=77, why="the lease has expired"))
+
+    assert not driver.wait(EverythingTerminated, lambda report: report.ticket == 77).left
+    assert len(marked(driver.directory)) == 1, "only the monitor runs"
+
+
+@pytest.mark.parametrize(
+    "step", ["time.sleep(4)", "resource.run(['sleep', '999'], limit_ms=999_000)", "time.sleep(0.5); 1 / 0"]
+)
+def test_a_restart_during_a_blocked_or_failing_start_reports_no_kill(driver, tmp_path, step):
+    script = tmp_path / "script.py"
+    script.write_text(BLOCKED_ONCE.format(step=step))
+    resource = spec("a", "Generic Script", ScriptFilepath=str(script), pending_timeout_ms=100_000)
+    driver.send(OpenResource(spec=resource))
+    driver.send(BringOnline(resource=resource.resource, epoch=1, reason=StateChangeReason.RESTART))
+    wait_until((tmp_path / "tried").exists)
+    driver.send(TakeOffline(resource=resource.resource, epoch=1, reason=StateChangeReason.ADMINISTRATOR))
+    driver.wait_state(resource, ResourceState.OFFLINE)
+
+    assert driver.online(resource).state is ResourceState.ONLINE
+    assert KILLED_KEY not in [report.key for report in driver.received(WarningChanged)]

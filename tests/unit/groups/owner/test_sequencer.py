@@ -169,12 +169,12 @@ def test_unready_monitor_delays_only_its_own_resources() -> None:
     assert ["online ip"] == bench.step()
 
 
-def test_offline_request_terminates_a_starting_resource() -> None:
+def test_offline_request_stops_a_starting_resource_cleanly() -> None:
     bench = Bench(one("ip"))
     bench.step()
     bench.change("ip", persistent_state=False)
 
-    assert ["terminate ip"] == bench.step()
+    assert ["offline ip"] == bench.step()
     assert [] == bench.online("ip")
     assert [] == bench.offline("ip")
 
