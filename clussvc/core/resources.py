@@ -339,7 +339,8 @@ class LocalResources:
         if not self.monitors.handle_terminated(name, report, context.now_ms):
             return
         if report.left:
-            left = ", ".join(map(str, report.left))
+            known = context.config.resources if context.config else {}
+            left = ", ".join(known[key].name if key in known else key for key in report.left)
             context.actions.append(FenceSelf(reason=f"these resources could not be terminated: {left}"))
             # Termination is retried. Until it succeeds, none of this monitor's resources counts as stopped (rule R1).
             return

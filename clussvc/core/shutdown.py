@@ -110,7 +110,8 @@ class StopSequence:
         # The log has no states of deleted resources.
         if context.now_ms < self._began_ms + sum(each.pending_timeout_ms for each in config.deleted.values()):
             return True
-        return awaits_remote_stop(config, context.node)
+        # Without a coordinator, the end of a remote stop would never be recorded.
+        return context.coordinator is not None and awaits_remote_stop(config, context.node)
 
     def _report_kills(self) -> None:
         """Report what is still running, also in the service log: the Raft log may be why it has not moved."""

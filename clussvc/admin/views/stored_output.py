@@ -42,6 +42,8 @@ def without_printed_secrets(config: Config, redactor: Redactor) -> Config:
                 found[key] = shown
         replaced[section] = found
     sections: dict[str, Any] = {name: {**getattr(config, name), **found} for name, found in replaced.items() if found}
+    if (kills := tuple(_redacted(kill, ("message",), clean) for kill in config.kills)) != config.kills:
+        sections["kills"] = kills
     result = replace(config, **sections) if sections else config
     _last[:] = [(config, redactor, replaced, result)]
     return result
