@@ -15,7 +15,6 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.model.resources.samba_settings import ACCESS_LISTS, by_key
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import AGREED_PROPERTIES, RESTART_PROPERTIES
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
@@ -87,22 +86,12 @@ def _share_notes(config: Config, before: Resource | None, after: Resource) -> It
     """Yield the warnings about a change of an SMB or NFS server or share."""
     if after.type in ("File Server", "File Share"):
         yield from _module_option_notes(before, after)
-        yield from _opening_notes(before, after)
     if before is not None and after.type == "NFS Share":
         yield from _anonymous_user_notes(after.name, before.private, after.private)
     if before is not None and after.type in ("File Server", "File Share", "NFS Share", "Kernel NFS Share"):
         changed = with_resources(config, [after])
         old, new = ([*state_findings(each, [*each.resources_of(after.group)])] for each in (config, changed))
         yield from (f"{each.text} {each.remedy}" for each in new if each not in old)
-
-
-def _opening_notes(before: Resource | None, after: Resource) -> Iterator[str]:
-    """Warn when a share loses its access list, which opens it instead of closing it."""
-    had_list = before is not None and any(_items(before.private, "Security"))
-    has_list = any(_items(after.private, "Security")) or ACCESS_LISTS & by_key(_items(after.private, "Settings")).keys()
-    if had_list and not has_list:
-        who = "every user and every guest" if after.private.get("Guest") else "every user"
-        yield f"Resource {after.name!r} has no Security now, so {who} can read and write as the files' modes allow."
 
 
 def _module_option_notes(before: Resource | None, after: Resource) -> Iterator[str]:

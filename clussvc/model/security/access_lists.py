@@ -25,6 +25,15 @@ class Opening:
     """False if it only gets a warning, because the same change is the normal way to lift a restriction."""
 
 
+def lifted_restriction(name: str, effect: str, *, adds_entries: bool) -> Opening:
+    """Describe a list that leaves out a restricting entry.
+
+    Only removing it is deliberate. Whoever adds other entries may not know that the new list replaces the old one.
+    """
+    remedy = ", or remove them in a change that adds nothing" if adds_entries else ""
+    return Opening(name, f"{effect}; repeat the entries to keep{remedy}", refused=adds_entries)
+
+
 class _Entry(NamedTuple):
     who: str
     verb: str
@@ -33,7 +42,8 @@ class _Entry(NamedTuple):
 
 _OPEN: Final = _Entry("Everyone", "grant", "C")
 """What an empty list means."""
-_CLOSED: Final = (_Entry("nobody", "grant", "R"), _Entry("nobody", "deny", "F"))
+NOBODY: Final = "nobody"
+_CLOSED: Final = (_Entry(NOBODY, "grant", "R"), _Entry(NOBODY, "deny", "F"))
 """A list that admits no one, in a form that every release accepts."""
 
 

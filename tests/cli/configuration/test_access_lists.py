@@ -29,7 +29,7 @@ LISTS = {
     ("Kernel NFS Share", "Access"): ("Everyone,grant,R", "Everyone,grant,C", NFS_MISTAKES[:-1]),
     ("Kernel NFS Share", "Clients"): ("192.0.2.7(rw)", "*(rw)", ["0.0.0.0", "(rw)", "host (rw)"]),
     ("Print Spooler", "Clients"): ("192.0.2.0/24", "0.0.0.0/0", ["192.0.2.0/2", "192.0.2"]),
-    ("PostgreSQL Copy", "Access"): ("host all bob all reject", "host all all ::/0 md5", ["host a a 10.0.0.0/2 md5"]),
+    ("PostgreSQL Copy", "Access"): ("host all bob all reject", "host all bob all md5", ["host a a 10.0.0.0/2 md5"]),
 }
 """For each list: a restrictive value, a wider one that names whom it admits, and mistakes."""
 NFS_LIFTS = [
@@ -44,7 +44,7 @@ LIFTS = {
         ("@office,grant,C,otto,deny,F", "@office,grant,C,otto,grant,R", ""),
     ],
     ("File Share", "Settings"): [
-        ("invalid users = otto", "invalid users = anna", "otto"),
+        ("invalid users = otto anna", "invalid users = anna", "otto"),
         ("read list = otto", "read list =", "otto"),
         ("read list = otto", "read only = yes", ""),
         ("oplocks = no", "hosts allow = a, hosts deny = b", "neither list"),
@@ -60,13 +60,25 @@ LIFTS = {
     ("Kernel NFS Share", "Clients"): [("pc1(all_squash) *(ro)", "*(ro)", "pc1")],
     ("Print Spooler", "Clients"): [("192.0.2.7,192.0.2.8", "192.0.2.7", "")],
     ("PostgreSQL Copy", "Access"): [
-        ("host all bob all reject", "host all eve all reject", "host all bob all"),
+        ("host all bob all reject,host all eve all reject", "host all eve all reject", "host all bob all"),
         ("hostssl all bob all cert", "", "hostssl all bob all"),
         ("host all bob all reject", "host all bob all md5", ""),
         ("", "host all bob 192.0.2.0/24 md5", "pg_hba.conf"),
     ],
 }
 """For each list: an old value, a new one, and whom the warning names, if there is one."""
+FORGOTTEN = {
+    ("File Share", "Security"): ("@office,grant,C,otto,deny,F", "@office,grant,C,anna,grant,R", "otto"),
+    ("File Share", "Settings"): ("invalid users = otto", "invalid users = anna", "otto"),
+    ("File Server", "Settings"): ("hosts deny = pc1", "hosts deny = pc2", "pc1"),
+    ("NFS Share", "Access"): ("pc1,deny,F,Everyone,grant,C", "pc2,deny,F,Everyone,grant,C", "pc1"),
+    ("NFS Share", "ShareAccess"): ("a pc1(ro) *(rw)", "a pc2(ro) *(rw)", "pc1"),
+    ("Kernel NFS Share", "Access"): ("pc1,grant,R,Everyone,grant,C", "pc2,grant,R,Everyone,grant,C", "pc1"),
+    ("Kernel NFS Share", "Clients"): ("pc1(ro) *(rw)", "pc2(ro) *(rw)", "pc1"),
+    ("Print Spooler", "Clients"): None,
+    ("PostgreSQL Copy", "Access"): ("host all bob all reject", "host all eve all reject", "host all bob all"),
+}
+"""For each list that can restrict: an old value, a new one that was meant to add to it, and who would gain."""
 
 
 def create(cluster, type_name, values=""):
@@ -115,6 +127,9 @@ def test_a_misspelt_role_is_refused(cluster):
         ("Everyone,grant,c,otto,deny,f Everyone,set,r", "otto,deny,F,Everyone,grant,R"),
         ("otto,deny,c otto,revoke", "Everyone,grant,C,otto,deny,F"),
         ("otto,deny,f Everyone,revoke,otto,set,r", "otto,grant,R"),
+        ("Everyone,revoke @office,grant,c", "@office,grant,C"),
+        ("otto,deny,f otto,set,r", "Everyone,grant,C,otto,grant,R"),
+        ("otto,deny,f otto,set,c,eve,deny,f", "Everyone,grant,C,otto,grant,C,eve,deny,F"),
         ("anna,grant,f anna,revoke,f", "nobody,grant,R,nobody,deny,F"),
         ("Everyone,revoke otto,deny,f anna,grant,r", "otto,deny,F,anna,grant,R"),
     ],
@@ -179,3 +194,16 @@ def test_the_linux_style_takes_only_an_edit_for_the_format_security():
 
     assert (("otto", "revoke"), "security") == (edit.parts, edit.format)
     assert ("b:security", None) == (text.text, text.format)
+
+
+@pytest.mark.parametrize(("type_name", "name"), [key for key in LISTS if FORGOTTEN[key]])
+def test_adding_an_entry_does_not_lift_the_restriction_of_another(cluster, type_name, name):
+    old, new, who = FORGOTTEN[type_name, name]
+    create(cluster, type_name, f"'{name}={old}'")
+
+    assert who in " ".join(cluster(f"res R /priv '{name}={new}'", status=87).split())
+
+
+def test_a_denial_cannot_be_listed_where_it_has_no_effect(cluster):
+    create(cluster, "NFS Share", "Access=192.0.2.0/28,deny,F,192.0.2.0/24,grant,C")
+    assert "192.0.2.0/28" in cluster("res R /priv Access=192.0.2.0/24,grant,C,192.0.2.0/28,deny,F", status=87)

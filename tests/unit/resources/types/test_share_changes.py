@@ -66,17 +66,6 @@ def test_quoting_is_suggested_only_if_a_samba_line_may_have_been_split(lines, ha
     assert has_hint == bool(_quoting_hint(share, ("Settings",)))
 
 
-@pytest.mark.parametrize(
-    ("values", "expected"),
-    [({}, "every user can"), ({"Guest": 1}, "every guest can"), ({"Settings": ("valid users = anna",)}, "")],
-)
-def test_removing_an_access_list_warns_that_the_share_is_open(values, expected):
-    before = resource("share", "FILES", type="File Share", private={"Security": ("anna", "grant", "C")})
-    notes = "".join(effect_notes(cluster(group("FILES", 1), before), replace(before, private=values), {}))
-
-    assert bool(expected) == ("no Security" in notes) and expected in notes
-
-
 @pytest.mark.parametrize("kind", ["File Share", "NFS Share"])
 @pytest.mark.parametrize(
     ("path", "is_exposed"), [(".", True), ("/srv", True), (".samba/private", True), (".samba2", False)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.model.security.access_lists import Opening, mistyped_network
+from clussvc.model.security.access_lists import Opening, lifted_restriction, mistyped_network
 from clussvc.resources.sdk.server import Values, items
 
 _LAX_METHODS: Final = frozenset(("trust", "password", "md5", "scram-sha-256"))
@@ -25,7 +25,9 @@ def hba_openings(old: Values, new: Values) -> Iterator[Opening]:
     lifted = [repr(_clients(rule)) for rule in before if _restricts(rule) and _clients(rule) not in named]
     if lifted:
         reason = f"the clients of {', '.join(lifted)} are now left to the other rules and to {_FALLBACK}"
-        yield Opening("Access", f"{reason}; repeat the rules to keep", refused=False)
+        drops_rejection = any("reject" in rule and _clients(rule) not in named for rule in before)
+        added = named - {_clients(rule) for rule in before}
+        yield lifted_restriction("Access", reason, adds_entries=drops_rejection and bool(added))
     elif old and after and not before and not any("reject" in rule for rule in after):
         reason = f"clients that match no rule are left to {_FALLBACK}"
         yield Opening("Access", f"{reason}; to keep them out, end the list with a reject rule", refused=False)

@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterator, Mapping, Sequence
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.security.access_lists import Opening
+from clussvc.model.security.access_lists import Opening, lifted_restriction
 from clussvc.resources.types.shares.nfs.access import NO_ADDRESS, Kind, Level, Rule, from_exports
 from clussvc.resources.types.shares.nfs.common import access_of, items
 from clussvc.resources.types.shares.nfs.properties import shares
@@ -24,10 +24,16 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Opening]:
             yield Opening(
                 name, f"no client has the address {client.partition('/')[0]}; name the clients, or write * for all"
             )
-        for lifted, wider in _lifted(before[share][1] if share in before else (), rules):
+        earlier = before[share][1] if share in before else ()
+        clients = {rule.client for rule in rules}
+        added = clients - {rule.client for rule in earlier}
+        for lifted, wider in _lifted(earlier, rules):
             where = f" to /{share}" if share else ""
             reason = f"{lifted.client} can gain access{where} through the entry for {wider.client}"
-            yield Opening(name, f"{reason}; to keep its restriction, list it first", refused=False)
+            if lifted.client in clients:
+                yield Opening(name, f"{reason}; list it first to keep its restriction, or else remove it")
+            else:
+                yield lifted_restriction(name, reason, adds_entries=bool(added) and wider in earlier)
         if name != "Access" or items(new, name) not in ((), items(old, name)):
             continue
         # The share gets a list that this change does not give. A new share is compared with the others.

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.resources.samba_settings import by_key, is_false, key_of
-from clussvc.model.security.access_lists import Opening, mistyped_network
+from clussvc.model.security.access_lists import NOBODY, Opening, lifted_restriction, mistyped_network
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.smb_options.properties import Values, settings_of
 
@@ -33,14 +33,25 @@ def smb_openings(old: Values, new: Values) -> Iterator[Opening]:
     if _is_read_only(before) and not could_write and not given.keys() & {"readonly", "writeable"}:
         remedy = "keep the restriction, or allow that with Security or with 'read only = no' in Settings"
         yield Opening(name, f"{_listed(admitted) or 'every user'} could write; {remedy}")
+    added = {who for _, who in _user_entries(new) - _user_entries(old)}
     for parameter, limit in _LIMITS.items():
-        if not (freed := _listed(_freed_users(before, after, parameter))):
+        users = _freed_users(before, after, parameter)
+        if not (freed := _listed(users)):
             continue
         if new.get("Security") or key_of(parameter) in given:
-            yield Opening(name, f"{freed} will no longer be {limit}; repeat the entries to keep", refused=False)
+            is_side_effect = bool(added and users - added)
+            yield lifted_restriction(name, f"{freed} will no longer be {limit}", adds_entries=is_side_effect)
         else:
             remedy = f"keep the restriction, or lift it with an empty '{parameter} =' in Settings"
             yield Opening(name, f"{freed} would no longer be {limit}; {remedy}")
+
+
+def _user_entries(values: Values) -> set[tuple[str, str]]:
+    """Return each list of Security and Settings with each account that it names."""
+    lines, security = by_key(settings_of(values)), smb_conf.access_of(values)
+    entries = {(name, who) for name in ("valid users", "write list", *_LIMITS) for who in _names(lines, name)}
+    lists = {"readers": security.readers, "writers": security.writers, "denied": security.denied}
+    return entries | {(name, who.lower()) for name, listed in lists.items() for who in listed if values.get("Security")}
 
 
 def _freed_users(before: _Lines, after: _Lines, parameter: str) -> set[str]:
@@ -50,6 +61,7 @@ def _freed_users(before: _Lines, after: _Lines, parameter: str) -> set[str]:
     admitted = _names(after, "valid users")
     if parameter == "invalid users":
         freed -= admitted - _names(before, "valid users")
+        freed -= _names(before, "valid users") & {NOBODY}  # It only stands for a list that admits no one.
     elif _is_read_only(after):
         return set()
     has_groups = any(re.search(r"^[@&]|[%\\]", who) for who in admitted | freed)
@@ -70,7 +82,10 @@ def _host_openings(before: _Lines, after: _Lines) -> Iterator[Opening]:
         yield Opening("Settings", f"{reason}; {remedy}", refused=not _admits_unlisted(before))
     if freed := _listed(_excluded(before) - _excluded(after) - allowed - _ALL_HOSTS):
         if after.keys() & {"hostsallow", "hostsdeny"}:
-            yield Opening("Settings", f"{freed} will no longer be excluded; repeat the entries to keep", refused=False)
+            added = (allowed - _names(before, "hosts allow")) | (_excluded(after) - _excluded(before))
+            yield lifted_restriction(
+                "Settings", f"{freed} will no longer be excluded", adds_entries=bool(added - _ALL_HOSTS)
+            )
         else:
             yield Opening("Settings", f"{freed} could connect; keep the list, or write 'hosts allow = ALL'")
 
