@@ -13,6 +13,7 @@ STATE_PREFIX: Final = "State."
 """Scripts and types from packages mark a property as state by starting its name with this."""
 
 STATE: Final[Mapping[str, tuple[str, ...]]] = {
+    "Message Queuing": ("Version", "DisabledFeatureFlags"),
     "Mirrored Disk": ("Verify", "Verified"),
     "Network Load Balancing": ("HostStates",),
     "PostgreSQL": ("Version",),

@@ -32,6 +32,7 @@ def resource_sets(access, **values):
     [
         ("Scheduled Task", TASK, "LastRun"),
         ("PostgreSQL", {"Port": 5433}, "Version"),
+        ("Message Queuing", {"Port": 5673}, "Version"),
         ("Generic Script", {"ScriptFilepath": "/x.py"}, "State.Cursor"),
     ],
 )
