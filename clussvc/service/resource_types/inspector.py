@@ -84,7 +84,7 @@ class TypeInspector:
         return [str(each) for each in reply["problems"]]
 
     def claims(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[Sequence[str]]:
-        """Return the claims for each type and its private properties. Raises ClusterError(``type-stuck``)."""
+        """Return the claims for each type and its private properties. Raises ClusterError if they are unknown."""
         if time.monotonic() >= self._claims_until_s:
             self._claims, self._claims_until_s = {}, time.monotonic() + CLAIMS_CACHE_S
         known, keys, foreign = self._claims, list(map(repr, questions)), []
@@ -97,6 +97,8 @@ class TypeInspector:
             try:
                 known[key] = trusted.claims(values)
             except ClusterError as error:
+                if error.retryable:
+                    raise
                 known[key] = (error.message,)
         for at in range(0, len(foreign), BATCH_SIZE):
             some = dict(foreign[at : at + BATCH_SIZE])

@@ -1,11 +1,13 @@
 """A second claim to a unit, directory, port, disk or address is refused, for every type and by every command."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from clussvc.admin.claims import claim_findings
 from clussvc.admin.server import AdminServer
+from clussvc.model.errors import ClusterError
 from clussvc.model.resources.claims import parse_claim
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
 from clussvc.resources.types.ocf.claims import CLAIMED
@@ -172,3 +174,13 @@ def test_ocf_agents_may_share_what_is_not_exclusive(run, access, values):
 
 def test_a_refusal_uses_the_documented_name_of_the_type(run):
     assert "type PostgreSQL Replica" in create(run, "one", "A", "PostgreSQL Replica", "Foldr=/a", status=1)
+
+
+def test_a_failed_query_is_neither_taken_for_no_claim_nor_cached(monkeypatch):
+    answers = [ClusterError("cannot-ask", "systemd is busy", retryable=True), ["unit:a.service"]]
+    monkeypatch.setattr(TypeCatalogue().find("Generic Service"), "claims", Mock(side_effect=answers))
+    inspector, questions = TypeInspector(), [("Generic Service", {"ServiceName": "a"})]
+
+    with pytest.raises(ClusterError, match="systemd is busy"):
+        inspector.claims(questions)
+    assert inspector.claims(questions) == [["unit:a.service"]]
