@@ -79,14 +79,13 @@ def online(resource: Any) -> None:
 
 def offline(resource: Any) -> None:
     """Let requests finish for DrainSeconds, in which new clients are refused. Then have the server close the rest."""
+    left_ms = getattr(resource, "stop_left_ms", lambda limit_ms: limit_ms)  # Releases before 0.4.0 lack it.
     drain_ms = 1000 * int(resource.properties.get("DrainSeconds", DRAIN_S))
     for master in masters:
         os.kill(master.pid, signal.SIGUSR1)
-        if master.wait(min(drain_ms, resource.stop_left_ms(10_000) // 2)) is None:
+        if master.wait(min(drain_ms, left_ms(10_000) // 2)) is None:
             resource.log_warning("closing the connections that are still open after DrainSeconds")
-            os.kill(master.pid, signal.SIGTERM)
-            if master.wait(resource.stop_left_ms(1_000)) is None:
-                resource.report_kill("it ignored the request to shut down")
+            resource.stop_processes(left_ms(1_000))
 
 
 def client_endpoint(resource: Any) -> tuple[str, int]:

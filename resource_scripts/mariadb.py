@@ -134,7 +134,8 @@ def online(resource: Any) -> None:
 
 def offline(resource: Any) -> None:
     """Shut down cleanly."""
-    resource.stop_processes(resource.stop_left_ms())
+    left_ms = getattr(resource, "stop_left_ms", None)  # Releases before 0.4.0 lack it.
+    resource.stop_processes(left_ms() if left_ms else resource.pending_timeout_ms * 3 // 4)
 
 
 def client_endpoint(resource: Any) -> tuple[str, int]:

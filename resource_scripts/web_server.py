@@ -119,7 +119,8 @@ def _bind(address: str, port: int, *, any_address: bool = False) -> None:
 
 def offline(resource: Any) -> None:
     """Send SIGTERM to the server, and kill it if it does not exit."""
-    resource.stop_processes(resource.stop_left_ms(5_000))
+    left_ms = getattr(resource, "stop_left_ms", lambda limit_ms: limit_ms)  # Releases before 0.4.0 lack it.
+    resource.stop_processes(left_ms(5_000))
 
 
 def looks_alive(resource: Any) -> bool:
