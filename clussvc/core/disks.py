@@ -35,7 +35,7 @@ def disk_faults(context: NodeContext, own: HealthFault) -> dict[NodeId, HealthFa
     for peer in context.table.peers:
         if (heartbeat := context.table.last(peer)) is not None:
             faults[peer] = heartbeat.fault
-    return {node: fault for node, fault in faults.items() if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK)}
+    return {node: fault for node, fault in faults.items() if fault.is_disk_fault}
 
 
 def space_shortage(context: NodeContext, own: HealthFault) -> frozenset[NodeId]:

@@ -20,7 +20,7 @@ from clussvc.model.missing_votes import describe_missing_votes
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing, base_timing, disk_timing
-from clussvc.model.states import HealthFault, NodePhase
+from clussvc.model.states import NodePhase
 from clussvc.model.witness import Witness, WitnessTie
 from clussvc.quorum.device_access import QuorumAccess
 from clussvc.quorum.disk.arbitration import DEMANDS_DISK
@@ -267,9 +267,7 @@ class QuorumState:
         unfit = set(filter(links.is_one_way, owners))
         if owners:
             unlinked = set(owners) - links.linked(context.node)
-            unfit |= {
-                node for node in unlinked if links.heard[node].fault in (HealthFault.UNWRITABLE, HealthFault.STUCK)
-            }
+            unfit |= {node for node in unlinked if links.heard[node].fault.is_disk_fault}
         self._unfit_owners.update(unfit, context.now_ms)
         return bool(self._unfit_owners.lasting(context.timing.lease_ms, context.now_ms))
 

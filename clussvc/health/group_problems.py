@@ -272,6 +272,12 @@ def suspension_problems(situation: Situation) -> Iterator[Problem]:
             )
 
 
+def _degraded(config: Config, resource: Resource, node: str) -> partial[Problem]:
+    """Return the constructor of a problem with a resource on a node that does not stop its group."""
+    group = listed_name(config, config.groups[resource.group])
+    return partial(Problem, health=Health.DEGRADED, kind="resource", object=resource.name, group=group, node=node)
+
+
 def warning_problems(situation: Situation) -> Iterator[Problem]:
     """Report the warnings of running resources, rejected reloads, and resources in maintenance mode."""
     config = situation.config
@@ -282,9 +288,7 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
             continue
         group, name = config.groups[resource.group], resource.name
         owner = "" if group.owned is None else config.node_name(group.owned)
-        problem = partial(
-            Problem, health=Health.DEGRADED, kind="resource", object=name, group=listed_name(config, group), node=owner
-        )
+        problem = _degraded(config, resource, owner)
         of_host = [text for key, text in resource.warnings.items() if resource.type == NLB and is_host_warning(key)]
         for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
             step = f"The warning ends when its cause is fixed. For details: {command('events', f'/object:{name}')}"
@@ -357,13 +361,9 @@ def second_copy_problems(situation: Situation) -> Iterator[Problem]:
             resource = config.resources.get(key)
             if resource is None or config.groups[resource.group].owned == node.id:
                 continue
-            yield Problem(
+            problem = _degraded(config, resource, node.name)
+            yield problem(
                 code="second-copy",
-                health=Health.DEGRADED,
-                kind="resource",
-                object=resource.name,
-                group=listed_name(config, config.groups[resource.group]),
-                node=node.name,
                 summary=f"{resource.name} also runs on {node.name}, outside the cluster",
                 cause=evidence.rstrip("."),
                 next_step=f"Stop it on {node.name}, find out what started it, and check its data.",
@@ -384,13 +384,9 @@ def readiness_problems(situation: Situation) -> Iterator[Problem]:
             failed_there = any(each.node == node.id and not each.recovered for each in resource.failures)
             if group.owned == node.id or failed_there:
                 continue
-            yield Problem(
+            problem = _degraded(config, resource, node.name)
+            yield problem(
                 code="node-not-ready",
-                health=Health.DEGRADED,
-                kind="resource",
-                object=resource.name,
-                group=listed_name(config, group),
-                node=node.name,
                 summary=f"{node.name} is not ready for {resource.name}",
                 cause=naming_node(reason, node.name).rstrip("."),
                 next_step=f"Fix that on {node.name}, then check with: {command('validate', group.name)}",

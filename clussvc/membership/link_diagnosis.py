@@ -117,7 +117,7 @@ def diagnose_self(
 ) -> LinkProblem | None:
     """Describe this node's own fault, with the remedy if one is known."""
     # A disk fault comes first, because the node could not store a new log.
-    if lost_log and fault not in (HealthFault.UNWRITABLE, HealthFault.STUCK):
+    if lost_log and not fault.is_disk_fault:
         return LinkProblem(
             kind="lost log",
             text=f"{me.name} has lost its Raft log, and sends no heartbeats until it has a new one: run "
@@ -125,7 +125,7 @@ def diagnose_self(
         )
     if fault is HealthFault.NONE:
         return None
-    reason = probe.unwritable if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK) else ""
+    reason = probe.unwritable if fault.is_disk_fault else ""
     if fault is HealthFault.DEAF:
         reason = f"its TCP port {me.port} must be open to all other nodes"
     elif fault is HealthFault.MUTE and leader is not None:

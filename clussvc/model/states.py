@@ -209,3 +209,8 @@ class HealthFault(Enum):
     MUTE = "it cannot reach the coordinator"
     BEHIND = "it is not applying new entries of the replicated log"
     OTHER = "a fault that this release does not know"
+
+    @property
+    def is_disk_fault(self) -> bool:
+        """Whether the node cannot write its data directory."""
+        return self in (HealthFault.UNWRITABLE, HealthFault.STUCK)

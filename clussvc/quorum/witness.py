@@ -23,7 +23,6 @@ from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.sites import nodes_in_site
-from clussvc.model.states import HealthFault
 from clussvc.model.witness import Witness, WitnessTie
 from clussvc.quorum.non_voters import is_non_voter
 from clussvc.quorum.ranking import wins_tie
@@ -323,4 +322,4 @@ class WitnessClient:
 
 def _is_unwritable(table: HeartbeatTable, node: NodeId) -> bool:
     heartbeat = table.last(node)
-    return heartbeat is not None and heartbeat.fault in (HealthFault.UNWRITABLE, HealthFault.STUCK)
+    return heartbeat is not None and heartbeat.fault.is_disk_fault

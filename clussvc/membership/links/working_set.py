@@ -22,7 +22,7 @@ from clussvc.membership.node_health import withdraw_after_ms
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
-from clussvc.model.states import HealthFault, NodePhase
+from clussvc.model.states import NodePhase
 
 SETTLE_HEARTBEATS: Final = 3
 """Nodes notice a crash or a return up to two intervals apart. Until then it looks like a fault of some links."""
@@ -150,7 +150,7 @@ def find_handover(
         peer
         for peer, heartbeat in links.heard.items()
         if peer in config.voters and not config.nodes[peer].stopping
-        if heartbeat.fault not in (HealthFault.UNWRITABLE, HealthFault.STUCK)
+        if not heartbeat.fault.is_disk_fault
         if peer not in doubtful or not is_quorum(own)
         if heartbeat.level >= NOTES_LEVEL and len(heartbeat.notes) < NOTES_MAX
     )

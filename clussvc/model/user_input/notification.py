@@ -31,7 +31,7 @@ EVENT_NAMES: Final = {
     "quorum": "forced lost owned",
     "resource": "alternatives changed checkpoints created deleted dependency_added dependency_removed event fail_asked"
     " failed killed log moved offline online owner_added owner_removed owners properties reload_failed renamed"
-    " wanted_offline wanted_online warning warning_cleared",
+    " second_copy second_copy_ended wanted_offline wanted_online warning warning_cleared",
     "type": "deleted properties registered",
     "witness": "lost reached",
 }
