@@ -267,7 +267,7 @@ made_from() { # Prints a hash of the inputs of .venv.
 
 is_compiled() { # Succeeds if every library of "ext-modules" in pyproject.toml exists.
     local name
-    for name in _native _durable_metadata _rpcbind_redirect; do
+    for name in _native _durable_metadata _rpcbind_redirect _syncops_directory; do
         compgen -G "$root/clussvc/native/$name*.so" >/dev/null || return 1
     done
 }

@@ -85,7 +85,16 @@ def test_they_are_lost_without_write_through(site):  # noqa: F811
 
 
 def test_btrfs_ignores_dirsync(site):  # noqa: F811
-    assert "delete" in lost_operations(site, "btrfs", "a/b")
+    assert "delete" in lost_operations(site, "btrfs", "a/b", WriteThrough=0)
+
+
+@pytest.mark.parametrize("file_system", ["btrfs", "ext4"])
+def test_samba_flushes_subdirectories_where_the_kernel_does_not(site, file_system):  # noqa: F811
+    if int(site.run("smbd", "--version").split(".")[1]) >= 22:
+        pytest.skip("the preloaded library has no effect from Samba 4.22 on")
+
+    assert set() == lost_operations(site, file_system, "a/b", "loop")
+    assert not [report for report in site.driver.reports if "only dirsync" in getattr(report, "text", "")]
 
 
 @pytest.mark.parametrize(

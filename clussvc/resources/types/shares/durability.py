@@ -1,7 +1,9 @@
 """What a crash can undo on a write-through share.
 
 Samba flushes the data of files. Only the kernel flushes every change of a directory, on a file system that is mounted
-with ``dirsync`` (:mod:`clussvc.groups.owner.write_through`).
+with ``dirsync`` (:mod:`clussvc.groups.owner.write_through`). Elsewhere, as on Btrfs, Samba's module syncops flushes
+most directories with the help of a preloaded library. That is no guarantee, so the warning stays: it misses those that
+the user may not list, and all subdirectories from Samba 4.22 on.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ def directory_risk(mount: Mount | None, *, is_cluster_disk: bool) -> str:
     if mount is None or has_durable_directories(mount):
         return ""
     if mount.kind not in HONOUR_DIRSYNC:
-        cause = f"has {mount.kind}, which is not known to honour dirsync: use ext4 or XFS"
+        cause = f"has {mount.kind}, which may ignore dirsync, and Samba cannot flush every directory: use ext4 or XFS"
     elif is_cluster_disk:
         cause = "was mounted before a share needed dirsync: move the group or restart its disk"
     else:

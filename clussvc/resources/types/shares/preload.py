@@ -1,4 +1,4 @@
-"""The compiled libraries that are preloaded into Ganesha. Their sources are in ``clussvc/native``."""
+"""The compiled libraries that are preloaded into Ganesha and smbd. Their sources are in ``clussvc/native``."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Final
 
 DURABLE_METADATA: Final = "clussvc.native._durable_metadata"
 RPCBIND_REDIRECT: Final = "clussvc.native._rpcbind_redirect"
+SYNCOPS_DIRECTORY: Final = "clussvc.native._syncops_directory"
 FLUSHES_VARIABLE: Final = "CLUSSVC_FLUSHES_FILE"
 """Names a file that DURABLE_METADATA creates once Ganesha's backend is bound to its functions."""
 
@@ -32,7 +33,7 @@ def environment(names: Sequence[str], directory: Path) -> dict[str, str]:
 
 
 def ineffective(names: Sequence[str], directory: Path, pid: int) -> list[str]:
-    """Return the libraries that have no effect on a running Ganesha. The loader skips those that it cannot load."""
+    """Return the libraries that have no effect on a running server. The loader skips those that it cannot load."""
     mapped = Path(f"/proc/{pid}/maps").read_text(errors="replace")
     is_bound = (directory / "flushes").exists()
     return [

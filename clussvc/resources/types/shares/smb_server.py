@@ -40,6 +40,7 @@ from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Process, Resource, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares import preload
 from clussvc.resources.types.shares.domain.member import Member, member_of
 from clussvc.resources.types.shares.smb_conf import global_section, problem_with_path
 from clussvc.resources.types.shares.smb_options import lock_directory
@@ -133,14 +134,22 @@ class SmbServer:
         self.shares.set_options(options or {})
         link_from_disk(resource, state / "smb.conf", self.settings)
         keep_sid(resource, self.settings, state, setting(self.settings.read_text(), "netbios name"))
+        # A share on a file system without dirsync may be added at any time, so every server gets the library.
+        libraries = [preload.SYNCOPS_DIRECTORY]
+        problems = preload.missing_libraries(libraries)
+        environment = {} if problems else preload.environment(libraries, self.directory)
         try:
             # smbd kills its whole process group when it exits. That is safe, because it gets a session of its own.
             argv = ["smbd", "--foreground", "--no-process-group", "-s", str(self.settings)]
-            self._process = member.start_smbd(argv) if member else resource.start_process(argv)
+            self._process = (member.start_smbd if member else resource.start_process)(argv, environment=environment)
             resource.wait_until(lambda: smb_responds(where[0]), every_ms=POLL_INTERVAL_MS)
         except ClusterError:
             resource.log_error(f"the end of Samba's log, {state}/log.smbd: {_last_line(state / 'log.smbd')}")
             raise
+        if not problems and preload.ineffective(libraries, self.directory, self._process.pid):
+            problems = [f"smbd has not loaded {preload.SYNCOPS_DIRECTORY}: allow LD_PRELOAD for it"]
+        for problem in problems:
+            resource.log_warning(f"only dirsync flushes the subdirectories of shares, because {problem}")
         if member is not None:
             member.start_winbindd()
 

@@ -97,14 +97,15 @@ class Member:
         self._supervisor: Process | None = None
         self._silent_since_s: float | None = None
 
-    def start_smbd(self, argv: Sequence[str]) -> Process:
+    def start_smbd(self, argv: Sequence[str], environment: Mapping[str, str]) -> Process:
         """Start smbd in the server's namespace. It starts before winbindd, so that it cannot wait for the domain."""
         self.tools.prepare(self.record, self._controllers)
         try:
             self.record.write_krb5_conf(self._state, self._controllers)
         except ClusterError as error:
             self._resource.log_warning(error.message)
-        self._smbd = self._resource.start_process(self.tools.command(*argv), environment=self.tools.environment)
+        environment = {**self.tools.environment, **environment}
+        self._smbd = self._resource.start_process(self.tools.command(*argv), environment=environment)
         return self._smbd
 
     def start_winbindd(self) -> None:
