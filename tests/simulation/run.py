@@ -126,6 +126,8 @@ class Scenario:
     """Scripted faults and expectations that run once the witness is open."""
     dynamic_votes: bool = False
     tie_fencing: bool = False
+    types: tuple = ()
+    """The declarations of resource types with which the cluster is created."""
     copies: bool = False
     constraints: bool = False
     layout: sites.Layout | None = None
@@ -257,6 +259,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         compaction_entries=scenario.compaction_entries,
         fencing=True,
         restarts=True,
+        types=scenario.types,
         newest=scenario.tie_fencing
         or scenario.copies
         or scenario.constraints

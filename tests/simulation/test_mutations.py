@@ -42,6 +42,7 @@ KNOWN_SEEDS = {
     "dropped but still promotable": 1,
     "any replica promotable": 1,
     "promoted without catching up": 1,
+    "final position ignored": 1,
     "read quorum lowered early": 1,
     "resumed after it ran elsewhere": 2,
     "suspended among older releases": 1,

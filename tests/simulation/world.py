@@ -169,9 +169,11 @@ class World:
         restarts: bool = False,
         newest: bool = False,
         networks: int = 1,
+        types: tuple = (),
     ) -> None:
+        self._types = types
         self.random = random.Random(seed)
-        self.level = LEVEL_MAX if newest or seed % 3 else 0
+        self.level = LEVEL_MAX if newest or types or seed % 3 else 0
         """The functional level. Every third seed uses level 0, as in a cluster created by an older release."""
         self.older = {node for node in range(1, nodes + 1) if not self.level and seed // 3 >> node % 4 & 1}
         """The nodes of such a cluster that have not been upgraded yet."""
@@ -294,6 +296,7 @@ class World:
             group=GroupId("cluster-group"),
             quorum=self.quorum if self.quorum != Quorum() else None,
             level=self.level,
+            types=self._types,
         )
 
     @staticmethod

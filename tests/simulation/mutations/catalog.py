@@ -94,6 +94,7 @@ from tests.simulation.mutations.rollback import REVERT_MUTATIONS
 from tests.simulation.mutations.sites import SITE_MUTATIONS
 from tests.simulation.mutations.status import STATUS_MUTATIONS
 from tests.simulation.mutations.suspension import SUSPENSION_MUTATIONS
+from tests.simulation.mutations.switchover import SWITCHOVER_MUTATIONS
 from tests.simulation.mutations.tie_fencing import TIE_FENCING_MUTATIONS
 from tests.simulation.mutations.witness import WITNESS_MUTATIONS
 from tests.simulation.run import run_scenario
@@ -992,6 +993,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     *SITE_MUTATIONS,
     *REVERT_MUTATIONS,
     *REPLICA_MUTATIONS,
+    *SWITCHOVER_MUTATIONS,
     *SUSPENSION_MUTATIONS,
     *STATUS_MUTATIONS,
     *CONSTRAINT_MUTATIONS,

@@ -1,0 +1,114 @@
+"""Mutations of the proof in a planned move of a primary; see :mod:`tests.simulation.mutations.catalog`.
+
+The log, the planner and the owners are real. The story writes the records that the resource monitors would write.
+"""
+
+from __future__ import annotations
+
+from clussvc.global_update import updates
+from clussvc.groups import switchover
+from clussvc.model.resources.clone_state import member_attribute
+from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, encode_record
+from clussvc.model.settings import LAN
+from clussvc.model.states import MoveCause
+from clussvc.resources.types.catalogue import built_in_declarations
+from tests.simulation.checker import Violation
+from tests.simulation.mutations.base import Mutation, broken_by
+from tests.simulation.run import Scenario
+from tests.simulation.world import World, new_resource
+
+GROUP, PRIMARY, REPLICAS = "main", "lead", "copies"
+
+
+def _create_service(world: World) -> None:
+    replica = new_resource(REPLICAS, "store", REPLICAS)
+    for update in (
+        updates.CreateGroup(group=REPLICAS, name=REPLICAS),
+        updates.SetGroupProperties(group=REPLICAS, common={"GroupType": "parallel"}, instances=True),
+        replica,
+        updates.OnlineGroup(group=REPLICAS),
+        updates.CreateGroup(group=GROUP, name=GROUP),
+        updates.CreateResource(
+            resource=PRIMARY, name=PRIMARY, type="Leadership", group=GROUP, private={"Of": replica.name}
+        ),
+        updates.OnlineGroup(group=GROUP),
+    ):
+        assert world.do(update) is None
+    groups = [GROUP, *(instance.id for instance in world.config.instances_of(REPLICAS))]
+    world.run_until(lambda: all(map(world.online_on, groups)))
+    for node in world.nodes:
+        _record(world, node, ReplicaReport(current=True))
+
+
+def _record(world: World, node, record) -> None:
+    values, transient = {member_attribute(PRIMARY): encode_record(record)}, isinstance(record, ReplicaReport)
+    assert world.do(updates.SetNodeAttributes(node=node, values=values, transient=transient)) is None
+
+
+def _move(world: World, cause: MoveCause, *, is_stalled: bool) -> None:
+    """Begin a term and move the primary. With ``is_stalled``, no replica receives its last write."""
+    group = world.config.groups[GROUP]
+    source = group.owned
+    target = world.random.choice(sorted(world.nodes.keys() - {source}))
+    assert world.do(updates.SetSyncSet(resource=PRIMARY, node=source, epoch=group.epoch)) is None
+    assert world.do(updates.MoveGroup(group=GROUP, to=target, cause=cause, because="testing")) is None
+    view = switchover.primary_view(world.config, world.config.resources[PRIMARY], source, bool)
+    if view.planned:
+        _record(world, source, FinalPosition(term=view.term, position="7", binding=True))
+    if not is_stalled:
+        _record(world, target, ReplicaReport(current=True, reached_term=view.term))
+    world.run_until(lambda: world.config.groups[GROUP].epoch > group.epoch and world.online_on(GROUP))
+    owner = world.config.groups[GROUP].owned
+    if is_stalled and owner != source:
+        raise Violation("commits", f"a planned move promotes n{owner} without the last write of n{source}")
+    assert is_stalled or owner == target, "a replica with every write was not promoted"
+
+
+def _planned_moves(world: World) -> None:
+    _create_service(world)
+    world.behaviour.stop_ms = (1_000, 1_500)  # A demotion lasts until its records are committed.
+    for cause in (MoveCause.ADMIN, MoveCause.FAILBACK, MoveCause.NODE_STOPPING):
+        _move(world, cause, is_stalled=False)
+        _move(world, cause, is_stalled=True)
+
+
+def _scenario(seed: int) -> Scenario:
+    return Scenario(
+        seed=seed,
+        nodes=3,
+        log="ordered",
+        timing=LAN,
+        types=built_in_declarations(),
+        compaction_entries=1_000,
+        steps=(),
+        groups=(),
+        tie_story=_planned_moves,
+    )
+
+
+def _mutation(name: str, description: str, attribute: str, value: object) -> Mutation:
+    return Mutation(
+        name=name,
+        breaks="commits",
+        description=description,
+        caught_as=frozenset({"commits"}),
+        broken=broken_by((switchover, attribute, value)),
+        scenario=_scenario,
+        seeds_max=3,
+    )
+
+
+SWITCHOVER_MUTATIONS = (
+    _mutation(
+        "final position ignored",
+        "A planned move promotes a replica that lacks the old primary's last write.",
+        "_missing_position",
+        lambda *_: None,
+    ),
+    _mutation(
+        "drain counts as a failure",
+        "A drain records no final position.",
+        "_FAILURES",
+        (*switchover._FAILURES, MoveCause.NODE_STOPPING),
+    ),
+)
