@@ -10,9 +10,20 @@ from collections.abc import Mapping
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property
-from clussvc.model.resources.ocf_agents import INSTANCE, META_ATTRIBUTES, OCF_TYPE, START_DELAY, TIMEOUTS, instance_name
+from clussvc.model.resources.ocf_agents import (
+    INSTANCE,
+    META_ATTRIBUTES,
+    OCF_TYPE,
+    POSITION_COMMAND,
+    START_DELAY,
+    TIMEOUTS,
+    instance_name,
+)
 
-_SINCE_LEVEL_2 = frozenset(map(str.casefold, (INSTANCE, META_ATTRIBUTES, START_DELAY, *TIMEOUTS.values())))
+_SINCE_LEVEL = {
+    **{name.casefold(): 2 for name in (INSTANCE, META_ATTRIBUTES, START_DELAY, *TIMEOUTS.values())},
+    POSITION_COMMAND.casefold(): 3,
+}
 
 Changes = Mapping[str, PropertyValue | None]
 
@@ -36,8 +47,11 @@ def instance_refusal(config: Config, resource: Resource, changes: Changes) -> Re
         return None
     owner, name = f"resource {resource.name!r}", _identity_in(changes)
     for key, value in changes.items():
-        if config.level < 2 and value not in (None, "") and key.casefold() in _SINCE_LEVEL_2:
-            return bad_property(owner, key, "it needs functional level 2; upgrade all nodes, then 'cluster /upgrade'")
+        level = _SINCE_LEVEL.get(key.casefold(), 0)
+        if config.level < level and value not in (None, ""):
+            return bad_property(
+                owner, key, f"it needs functional level {level}; upgrade all nodes, then 'cluster /upgrade'"
+            )
     if name and (other := _resource_with_identity(config, resource, name)) is not None:
         reason = (
             f"resource {other.name!r} uses {name!r} already, and the agents would share files; choose another value"

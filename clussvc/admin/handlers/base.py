@@ -37,6 +37,7 @@ from clussvc.admin.checks.change_effects import mismatch_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.probes import start_refusal
+from clussvc.admin.checks.switchovers import switchover_notes
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
 from clussvc.admin.handlers.request_ids import bind_request
@@ -345,6 +346,7 @@ class Handler:
         if refusal is None and not self.in_batch:
             refusal = start_refusal(self.access, proposed, self.notes)
             self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
+            self.notes += switchover_notes(self.config, proposed)
             self.notes += indirect_stop_notes(self.config, proposed, time.time_ns() // 1_000_000)
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.
                 refusal = refusal or single_claim_refusal(self.access, proposed, self.notes)

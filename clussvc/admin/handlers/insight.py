@@ -13,6 +13,7 @@ from typing import Final
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.network.subnets import address_findings, dependency_remedies
 from clussvc.admin.checks.probes import find_adoption, with_probes
+from clussvc.admin.checks.switchovers import switchover_findings
 from clussvc.admin.checks.targets import check_others, recheck_unready, with_answers, without_resolved
 from clussvc.admin.claims import claim_findings
 from clussvc.admin.console_sessions import LINK
@@ -310,6 +311,7 @@ class InsightHandler(Handler):
         found = list(findings.group_findings(ready, dependency_remedies(self.config)))
         found = with_probes(self.access, wanted, found)
         found += property_findings(self.config, wanted)
+        found += switchover_findings(self.config, wanted)
         found += claim_findings(self.access, wanted)
         found += address_findings(self.config, wanted)
         found += suspension_findings(

@@ -14,6 +14,7 @@ case, and the db2 agent has a parameter of that name."""
 NO_VALIDATION: Final = "validate=false"
 """The meta attribute for an agent that rejects values with which it works."""
 META_ATTRIBUTES: Final = "MetaAttributes"
+POSITION_COMMAND: Final = "PositionCommand"
 START_DELAY: Final = "MonitorStartDelay"
 TIMEOUTS: Final = {
     each: f"{each.title()}Timeout" for each in ("monitor", "start", "stop", "promote", "demote", "notify")

@@ -118,6 +118,49 @@ def test_every_replicated_type_and_known_agent_is_covered():
     assert SERVERS.keys() <= {each.id for each in SERVICES}
 
 
+class OtherAgent(Promoted):
+    values = ("Agent=Stateful", "state=/run/state")
+
+    def prepare(self, node):
+        must(node, "echo 9 >/run/state.position")
+
+
+@needs()
+def test_any_other_agent_is_named_as_unverified_until_it_has_a_position_command():
+    with short_directory() as name, Lab(directory=Path(name)) as lab:
+        cluster = ConsistentCluster(lab)
+        OtherAgent().create(cluster)
+
+        def output(*words):
+            result = lab[1].cluster(*words, timeout_s=120)
+            return result.stdout + result.stderr
+
+        def move(node):
+            return output("group", "move", GROUP, node, "--wait")
+
+        assert "Set PositionCommand on Copy" in output("validate", GROUP)
+        assert 1 == output("group", "move", GROUP, "NODE2", "--dry-run").count("no position")
+        assert "not verified" in move("NODE2")
+        assert "not verified" in output("node", "drain", "NODE2", "--wait")
+        for group in (GROUP, "COPIES"):
+            cluster.command("group", group, "/offline", "/wait:120")
+        cluster.command("node", "resume", "NODE2")
+        cluster.command("res", "Copy", "/priv", "PositionCommand=cat $OCF_RESKEY_state.position | head -1")
+        cluster.command("group", "COPIES", "/online", "/wait:120")
+        cluster.command("group", GROUP, "/online:NODE2", "/wait:120")
+        assert "not verified" not in output("validate", GROUP)
+
+        must(lab[2], "echo 10 >/run/state.position")
+        assert "has not received the last writes" in move("NODE1")
+        must(lab[1], "echo 11 >/run/state.position")
+        assert "not verified" not in move("NODE1")
+        assert cluster.group(GROUP).node == "NODE1"
+
+        for node in lab.nodes:
+            must(node, "rm /run/state.position")
+        assert "final position of the primary on NODE1 is unknown" in move("NODE2")
+
+
 GATE = """
 from pathlib import Path
 

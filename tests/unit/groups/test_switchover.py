@@ -6,8 +6,19 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.admin.checks.ocf_identity import instance_refusal
+from clussvc.admin.checks.switchovers import switchover_findings, switchover_notes
 from clussvc.global_update.result import with_groups, with_resources
-from clussvc.global_update.updates import ForcePrimary, GroupReleased, MoveGroup, PauseNode, SetNodeAttributes, StopNode
+from clussvc.global_update.updates import (
+    Batch,
+    ForcePrimary,
+    GroupReleased,
+    MoveGroup,
+    PauseNode,
+    RemovePossibleOwner,
+    SetNodeAttributes,
+    StopNode,
+)
 from clussvc.groups.impact.losses import doubtful_switchovers
 from clussvc.groups.switchover import awaits_demotion, forced_position, primary_view
 from clussvc.health.replication import _replica
@@ -129,6 +140,25 @@ def test_a_preview_warns_of_replicas_without_positions():
     config = reporting(RUNNING, RUNNING, replace(RUNNING, has_positions=True)).config
     assert ["switchover-unverified"] == [each.code for each in doubtful_switchovers(config, {"MAIN": 2})]
     assert not [*doubtful_switchovers(config, {"MAIN": 3})]
+
+
+@pytest.mark.parametrize("has_positions", [False, True])
+def test_commands_and_validation_name_an_unverified_move(has_positions):
+    config = reporting(*[replace(RUNNING, has_positions=has_positions)] * 3).config
+    move = MoveGroup(group="MAIN", to=2, cause=MoveCause.ADMIN, because="test")
+    expected = 0 if has_positions else 1
+
+    assert expected == len([*switchover_findings(config)])
+    for update in (move, StopNode(node=1), Batch(updates=(move, move)), RemovePossibleOwner(resource="LEAD", node=1)):
+        assert expected == len([*switchover_notes(config, update)])
+    for update in (replace(move, to=1), StopNode(node=2), RemovePossibleOwner(resource="LEAD", node=2)):
+        assert not [*switchover_notes(config, update)]
+
+
+def test_a_position_command_needs_level_3():
+    config, change = reporting().config, {"PositionCommand": "echo 1"}
+    assert "level 3" in instance_refusal(config, config.resources["DB"], change).message
+    assert None is instance_refusal(replace(config, level=3), config.resources["DB"], change)
 
 
 def test_status_shows_no_candidate_whose_promotion_is_refused():

@@ -22,6 +22,7 @@ from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.ocf_agents import (
     INSTANCE,
     META_ATTRIBUTES,
+    POSITION_COMMAND,
     START_DELAY,
     TIMEOUTS,
     agent_type,
@@ -49,7 +50,7 @@ from clussvc.resources.types.ocf.filesystem import mounted_by, release_disk
 from clussvc.resources.types.ocf.lifecycle import Lifecycle
 from clussvc.resources.types.ocf.meta_attributes import parse_meta_attributes
 from clussvc.resources.types.ocf.metadata import Metadata, as_text
-from clussvc.resources.types.ocf.positions import SERVERS, Server
+from clussvc.resources.types.ocf.positions import SERVERS, Server, query_position
 
 VALIDATE_TIMEOUT_MS: Final = 7_000
 READY_TIMEOUT_MS: Final = 1_700
@@ -100,6 +101,11 @@ class OcfAgent(ResourceType):
                 kind="M",
                 doc="Pacemaker's meta attributes as name=value, such as notify=true or promoted-max=3.",
             ),
+            PropertyInfo(
+                name=POSITION_COMMAND,
+                kind="S",
+                doc="A shell command that prints the replication position of an instance, to verify planned moves.",
+            ),
             PropertyInfo(name=START_DELAY, kind="D", doc="Milliseconds after a start in which monitor is not run."),
             *(
                 PropertyInfo(name=name, kind="D", doc=f"Milliseconds that the agent's {action} action may take.")
@@ -107,7 +113,7 @@ class OcfAgent(ResourceType):
             ),
         ),
         extensible=True,
-        version=2,
+        version=3,
     )
     suspension_limits = "An agent may change anything on its node, and OCF has no action that suspends it."
     runs_foreign_code: ClassVar[bool] = True
@@ -141,6 +147,8 @@ class OcfAgent(ResourceType):
             return (f"{INSTANCE} is {instance!r}; use ASCII letters, digits, '_', and after the first also '.' or '-'",)
         if problem := notification_problem(values):
             return (problem,)
+        if values.get(POSITION_COMMAND) and agent.type in (*SERVERS, paf.AGENT):
+            return (f"moves of the agent {agent} are verified already; remove {POSITION_COMMAND}",)
         if not agent.is_installed():
             return ()
         parse_meta_attributes(agent, values.get(META_ATTRIBUTES))
@@ -293,11 +301,15 @@ class OcfAgent(ResourceType):
         return self._actions().agent.type == paf.AGENT
 
     def replication_position(self) -> str | None:
-        """Query the server of a known agent."""
+        """Query the server of a known agent, or run PositionCommand."""
+        if command := text_property(self.resource, POSITION_COMMAND):
+            return query_position(self.resource, command, self._actions().environment)
         return self._server().position()
 
     def has_position(self, position: str) -> bool:
-        """Query the server of a known agent."""
+        """Query the server of a known agent, or compare the output of PositionCommand."""
+        if text_property(self.resource, POSITION_COMMAND):
+            return super().has_position(position)
         return self._server().has_position(position)
 
     def replication_problem(self) -> str:

@@ -9,9 +9,27 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
+from clussvc.model.resources.ocf_agents import POSITION_COMMAND
+from clussvc.model.resources.switchover import POSITION_LENGTH_MAX
 from clussvc.resources.types.base import Resource
 
 QUERY_TIMEOUT_MS: Final = 5_000
+
+
+def query_position(resource: Resource, command: str, environment: Mapping[str, str]) -> str:
+    """Run an administrator's PositionCommand. Raises ClusterError."""
+    # The marker sets its standard output apart. An error message is the same on every node, and would pass for a proof.
+    marker = "clussvc-position:"
+    argv = ["/bin/sh", "-c", f'position=$(eval "$1") && printf %s "{marker}$position"', POSITION_COMMAND, command]
+    result = resource.run(argv, environment=environment, limit_ms=QUERY_TIMEOUT_MS)
+    position = result.output.partition(marker)[2].strip()
+    if result.status or not position.isprintable() or not 0 < len(position) <= POSITION_LENGTH_MAX:
+        raise ClusterError(
+            "no-answer",
+            f"{POSITION_COMMAND} returned {result.status} and {result.output.replace(marker, '')!r}: make it print one "
+            f"line of up to {POSITION_LENGTH_MAX} characters, and exit with 0",
+        )
+    return position
 
 
 class Server:

@@ -1,0 +1,54 @@
+"""Warnings about primaries whose planned moves cannot be verified, for commands and for ``cluster validate``."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from clussvc.global_update.instances import replicas_of
+from clussvc.global_update.updates import Batch, MoveGroup, RemovePossibleOwner, StopNode, Update
+from clussvc.groups.switchover import running_reports
+from clussvc.insight.findings import WARNING, Finding
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import GroupId
+from clussvc.model.resources.ocf_agents import OCF_TYPE, POSITION_COMMAND
+from clussvc.model.states import ResourceState
+
+
+def switchover_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
+    """Yield the findings for these groups, or for the whole cluster."""
+    for resource in config.resources.values():
+        if (not groups or resource.group in groups) and (finding := _unverified(config, resource)):
+            yield finding
+
+
+def switchover_notes(config: Config, update: Update) -> Iterator[str]:
+    """Yield a warning for each such primary that the update moves."""
+    for group in dict.fromkeys(_moved_groups(config, update)):
+        for resource in config.resources_of(group):
+            if resource.state is ResourceState.ONLINE and (finding := _unverified(config, resource)):
+                yield f"{finding.text} {finding.remedy}"
+
+
+def _moved_groups(config: Config, update: Update) -> Iterator[GroupId]:
+    match update:
+        case Batch():
+            for part in update.updates:
+                yield from _moved_groups(config, part)
+        case MoveGroup() if update.group in config.groups and update.to != config.groups[update.group].owned:
+            yield update.group
+        case StopNode():
+            yield from (group.id for group in config.groups_owned_by(update.node))
+        case RemovePossibleOwner() if update.resource in config.resources:
+            group = config.groups[config.resources[update.resource].group]
+            if group.owned == update.node:
+                yield group.id
+
+
+def _unverified(config: Config, primary: Resource) -> Finding | None:
+    replicas = replicas_of(config, primary)
+    if not replicas or all(report.has_positions for report in running_reports(config, primary).values()):
+        return None
+    replica = config.resources[replicas[0].instance_of or replicas[0].id]
+    text = f"A move of {primary.name} is not verified, and can lose writes: {replica.name} reports no position."
+    step = f"Set {POSITION_COMMAND} on" if replica.type == OCF_TYPE else "Add replication_position to the code of"
+    return Finding(WARNING, "configuration", text, f"{step} {replica.name}, and restart its instances.")
