@@ -116,7 +116,8 @@ def online(resource: Any) -> None:
 
 def offline(resource: Any) -> None:
     """Stop cleanly, so that the server saves its data."""
-    resource.stop_processes(resource.stop_left_ms())
+    left_ms = getattr(resource, "stop_left_ms", None)  # Releases before 0.4.0 lack it.
+    resource.stop_processes(left_ms() if left_ms else resource.pending_timeout_ms * 3 // 4)
     if not protected:
         return  # The start was interrupted, so the snapshot may not be the server's own.
     with contextlib.suppress(OSError):  # Without the stamp, the next start only makes a backup link.
