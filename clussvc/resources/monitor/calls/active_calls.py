@@ -33,9 +33,13 @@ class ActiveCalls:
 
     def __init__(self, path: Path) -> None:
         size = SLOTS * SLOT_BYTES
-        with open(path, "wb+") as board:
-            board.truncate(size)
-            self._map = mmap.mmap(board.fileno(), size)
+        try:
+            with open(path, "wb+") as board:
+                # On a full disk, a store into a sparse mapping would kill the process with SIGBUS.
+                os.posix_fallocate(board.fileno(), 0, size)
+                self._map = mmap.mmap(board.fileno(), size)
+        except OSError:
+            self._map = mmap.mmap(-1, size)  # Resources still run, but a hang cannot be attributed to one.
         self._free = list(range(SLOTS))
         self._lock = threading.Lock()
 

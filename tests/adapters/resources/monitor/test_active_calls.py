@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -98,3 +101,18 @@ def test_a_monitor_that_is_only_busy_is_not_killed(tmp_path: Path) -> None:
 )
 def test_busy_is_distinguished_from_hung(used, busy) -> None:
     assert is_busy(1, {1: 7.0}, {thread: each + (7.0 if thread == 1 else 0) for thread, each in used.items()}) is busy
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a file system")
+@pytest.mark.parametrize("steps", ["calls = ActiveCalls(path); fill()", "fill(); calls = ActiveCalls(path)"])
+def test_a_full_disk_does_not_kill_the_monitor(tmp_path, steps):
+    program = f"""
+import os
+from clussvc.resources.monitor.calls.active_calls import ActiveCalls
+assert 0 == os.system("mount -t tmpfs -o size=64k none {tmp_path}")
+path, fill = "{tmp_path}/calls", lambda: os.system("cat /dev/zero >{tmp_path}/fill")
+{steps}
+calls.erase(calls.write("resource"))
+"""
+
+    assert 0 == subprocess.run(["unshare", "--mount", sys.executable, "-c", program], check=False).returncode
