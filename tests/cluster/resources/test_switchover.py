@@ -144,7 +144,7 @@ def test_any_other_agent_is_named_as_unverified_until_it_has_a_position_command(
         assert "not verified" in output("node", "drain", "NODE2", "--wait")
         for group in (GROUP, "COPIES"):
             cluster.command("group", group, "/offline", "/wait:120")
-        cluster.command("node", "resume", "NODE2")
+        cluster.command("node", "NODE2", "/resume")
         cluster.command("res", "Copy", "/priv", "PositionCommand=cat $OCF_RESKEY_state.position | head -1")
         cluster.command("group", "COPIES", "/online", "/wait:120")
         cluster.command("group", GROUP, "/online:NODE2", "/wait:120")
@@ -154,7 +154,7 @@ def test_any_other_agent_is_named_as_unverified_until_it_has_a_position_command(
         assert "has not received the last writes" in move("NODE1")
         must(lab[1], "echo 11 >/run/state.position")
         assert "not verified" not in move("NODE1")
-        assert cluster.group(GROUP).node == "NODE1"
+        assert cluster.group(GROUP, on=lab[1]).node == "NODE1"
 
         for node in lab.nodes:
             must(node, "rm /run/state.position")
