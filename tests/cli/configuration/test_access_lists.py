@@ -55,7 +55,10 @@ LIFTS = {
         ("hosts allow = pc1", "hosts allow = pc1, hosts deny = ALL", ""),
     ],
     ("NFS Share", "Access"): NFS_LIFTS,
-    ("NFS Share", "ShareAccess"): [("a pc1(ro) *(rw)", "a *(rw)", "pc1")],
+    ("NFS Share", "ShareAccess"): [
+        ("a pc1(ro) *(rw)", "a *(rw)", "pc1"),
+        ("a *.lab(ro)", "a 192.0.2.0/24(rw) *.lab(ro)", "*.lab"),
+    ],
     ("Kernel NFS Share", "Access"): NFS_LIFTS[1:],
     ("Kernel NFS Share", "Clients"): [("pc1(all_squash) *(ro)", "*(ro)", "pc1")],
     ("Print Spooler", "Clients"): [("192.0.2.7,192.0.2.8", "192.0.2.7", "")],

@@ -13,6 +13,7 @@ from clussvc.resources.types.shares.nfs.properties import shares
 
 Values = Mapping[str, PropertyValue]
 _Lists = dict[str, tuple[str, Sequence[Rule]]]
+_NUMERIC = frozenset((Kind.ADDRESS, Kind.NETWORK))
 
 
 def nfs_openings(old: Values, new: Values) -> Iterator[Opening]:
@@ -31,7 +32,9 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Opening]:
             where = f" to /{share}" if share else ""
             reason = f"{lifted.client} can gain access{where} through the entry for {wider.client}"
             if lifted.client in clients:
-                yield Opening(name, f"{reason}; list it first to keep its restriction, or else remove it")
+                is_certain = wider.kind is Kind.EVERYONE or {wider.kind, lifted.kind} <= _NUMERIC
+                remedy = "list it first to keep its restriction, or else remove it"
+                yield Opening(name, f"{reason}; {remedy}", refused=is_certain)
             else:
                 yield lifted_restriction(name, reason, adds_entries=bool(added) and wider in earlier)
         if name != "Access" or items(new, name) not in ((), items(old, name)):
@@ -83,7 +86,7 @@ def _lifted(before: Sequence[Rule], after: Sequence[Rule]) -> Iterator[tuple[Rul
 
 
 def _may_include(wide: Rule, narrow: Rule) -> bool:
-    if {wide.kind, narrow.kind} <= {Kind.ADDRESS, Kind.NETWORK}:
+    if {wide.kind, narrow.kind} <= _NUMERIC:
         outer, inner = ipaddress.ip_network(wide.client), ipaddress.ip_network(narrow.client)
         return outer.prefixlen < inner.prefixlen and inner.network_address in outer
     return wide.kind > Kind.ADDRESS and narrow.kind is not Kind.EVERYONE
