@@ -54,6 +54,8 @@ class Lifecycle:
         self._upstream: str | None = ""
         """The node of the primary that the agent knows. None after an adoption, when it knows the first one."""
         self._reported_score: int | None = None
+        self.failure_output = ""
+        """What the last monitor action printed, if it has failed without finding the service stopped."""
         self._files_lock = threading.Lock()
         self._show_primary(None)
 
@@ -159,6 +161,7 @@ class Lifecycle:
     def _is_promoted(self, depth: int | None = None) -> bool:
         actions = self._actions
         answer = actions.monitor(depth, promoted=self._promoted)
+        self.failure_output = "" if answer.status in (*ocf.ALIVE, ocf.NOT_RUNNING) else answer.output
         # Report a changed score at once, so that the planner does not act on the one from before the last poll.
         if self._meta.promotable and self._resource.copies:
             with contextlib.suppress(ClusterError):

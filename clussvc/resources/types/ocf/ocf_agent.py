@@ -51,6 +51,7 @@ from clussvc.resources.types.ocf.lifecycle import Lifecycle
 from clussvc.resources.types.ocf.meta_attributes import parse_meta_attributes
 from clussvc.resources.types.ocf.metadata import Metadata, as_text
 from clussvc.resources.types.ocf.positions import SERVERS, Server, query_position
+from clussvc.resources.types.ocf.refusals import refusal_in
 
 VALIDATE_TIMEOUT_MS: Final = 7_000
 READY_TIMEOUT_MS: Final = 1_700
@@ -392,8 +393,10 @@ class OcfAgent(ResourceType):
         cheapest, *deeper = calls.metadata.depths
         has_passed = self._monitor(cheapest if level is None else int(str(level)))
         for depth in deeper if has_passed and level is None else ():
-            if self._depths.get(depth, True):
-                self._monitor_deeper(depth)
+            if depth not in self._depths:
+                self._try_depth(depth)
+            elif self._depths[depth]:
+                self._monitor(depth)
         return True
 
     @classmethod
@@ -434,20 +437,20 @@ class OcfAgent(ResourceType):
         try:
             self._run().monitor(depth)
         except ClusterError as error:
-            refusal = self._server().refusal() if error.code == "not-alive" else None
+            if error.code != "not-alive":
+                raise
+            refusal = refusal_in(self._actions().agent.type, self._run().failure_output) or self._server().refusal()
             if refusal is None:
                 raise
             self.resource.report_health(*refusal)
             return False
         return True
 
-    def _monitor_deeper(self, depth: int) -> None:
+    def _try_depth(self, depth: int) -> None:
         try:
             self._run().monitor(depth)
             self._depths[depth] = True
         except ClusterError as error:
-            if self._depths.get(depth):
-                raise
             self._depths[depth] = False
             self.resource.log_information(f"is_alive skips the check of depth {depth}: {error.message}")
 
