@@ -228,6 +228,7 @@ class OcfAgent(ResourceType):
         self._terminations, self._depths = 0, {}
         self._lifecycle = lifecycle = Lifecycle(self.resource, calls)
         self._remember()
+        self.stop_during_start = "offline"
         if self._adopted:
             lifecycle.adopt(promoted=self._probed in ocf.PROMOTED)
         else:

@@ -21,6 +21,7 @@ from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources.types.catalogue import BUILT_IN, TypeCatalogue
 from tests.adapters.resources.conftest import Driver, marked, spec, wait_until
 from tests.adapters.resources.types import stand_in_monitor
+from tests.adapters.resources.types.ocf.test_ocf_agent import agent, driven, metadata  # noqa: F401
 
 SCRIPTS = {path.name: path for path in (Path(__file__).parents[4] / "resource_scripts").glob("[!_]*.py")}
 OWN_TIMEOUT = {"Container": "StopTimeout", "Notify Command": "_timeout_ms", "OCF Agent": "run_long_action"}
@@ -184,3 +185,18 @@ def test_a_restart_during_a_blocked_or_failing_start_reports_no_kill(driver, tmp
 
     assert driver.online(resource).state is ResourceState.ONLINE
     assert KILLED_KEY not in [report.key for report in driver.received(WarningChanged)]
+
+
+def test_an_agent_that_is_still_starting_gets_its_whole_stop_action(agent, driven, tmp_path):  # noqa: F811
+    """The action takes longer than a termination would allow."""
+    state = tmp_path / "state"
+    values = agent(metadata("100s"), start=f"touch {state}; sleep 999", stop=f"sleep 6; mv {state} {tmp_path}/clean")
+    resource = spec("a", "OCF Agent", pending_timeout_ms=100_000, **values)
+    driven.send(OpenResource(spec=resource))
+    driven.send(BringOnline(resource=resource.resource, epoch=1))
+    wait_until(state.exists)
+    driven.send(TakeOffline(resource=resource.resource, epoch=1, reason=StateChangeReason.MOVE))
+    driven.next(lambda report: getattr(report, "state", None) is ResourceState.OFFLINE, limit_s=60)
+
+    assert (tmp_path / "clean").exists()
+    assert KILLED_KEY not in [report.key for report in driven.received(WarningChanged)]
