@@ -311,7 +311,11 @@ class StreamTransport:
             return StreamStatistics(counts=dict(self._counts), connected=connected, last_errors=problems)
 
     def unreachable(self) -> Mapping[int, str]:
-        """Return the peers that have been unreachable for some time, each with the reason."""
+        """Return the peers that have been unreachable for some time, each with the reason.
+
+        A connection that is found stalled moves to another network, if there is one. Heartbeats take a whole lease to
+        show that its network has failed, and the peer would get no groups meanwhile.
+        """
         now_s = time.monotonic()
         with self._lock:
             connections = [(peer.node_id, peer.connection) for peer in self._peers.values()]
@@ -324,6 +328,8 @@ class StreamTransport:
         for node_id, connection in connections:
             if connection is not None and connection.timeouts >= STALLED_TIMEOUTS:
                 errors[node_id] = "the connection has stalled; check the firewalls, packet loss and the MTU"
+                with contextlib.suppress(RuntimeError):
+                    self._loop.call_soon_threadsafe(self._leave_stalled, node_id, connection)
         return errors
 
     # --- the loop's thread ------------------------------------------------------------------------------------------
@@ -406,6 +412,12 @@ class StreamTransport:
             else:
                 self._count("left.network")
                 peer.connection.abort()
+
+    def _leave_stalled(self, node_id: int, connection: TlsConnection) -> None:
+        peer = self._peers.get(node_id)
+        if peer is not None and peer.connection is connection and {*peer.addresses} - {peer.using, *peer.avoided}:
+            self._count("left.network")
+            connection.abort()
 
     def _revive(self, node_id: int) -> None:
         peer = self._peers.get(node_id)

@@ -339,6 +339,20 @@ def test_a_network_without_the_peers_heartbeats_is_avoided(pair: tuple[Member, M
     assert counts("left.network") == 1, "there is no better one"
 
 
+def test_a_stalled_connection_moves_to_another_network(pair, monkeypatch):
+    one, two = pair
+    first, second = ("127.0.0.1", two.port), ("127.0.0.2", two.port)
+    one.transport.set_peers({2: (first, second)})
+    wait_until(lambda: one.transport.statistics().counts["connected"] == 2)
+    peer = one.transport._peers[2]
+    stalled = peer.connection
+    monkeypatch.setattr(type(stalled), "timeouts", property(lambda self: 2 * (self is stalled)))
+
+    assert "stalled" in one.transport.unreachable()[2]
+
+    wait_until(lambda: peer.using == second and peer.connected and not one.transport.unreachable())
+
+
 def test_a_replaced_connection_that_ends_late_does_not_disconnect_the_new_one(pair, monkeypatch):
     """The log sends nothing to a peer that was last reported as disconnected."""
     one, two = pair
