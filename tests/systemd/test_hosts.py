@@ -157,6 +157,31 @@ def test_the_monitors_survive_a_kill_of_the_unit_and_release_before_the_failover
     assert len(owner.processes("monitors-clussvc")) > 1
 
 
+def test_a_unit_that_never_finishes_its_start_is_stopped_cleanly(nodes: list[Host]) -> None:
+    for host in nodes:
+        host.write("/run/load", "trap 'sleep 3; touch /run/saved; exit' TERM; touch /run/loading; sleep 1000 & wait\n")
+        host.install({"load.service": "[Service]\nType=notify\nKillMode=mixed\nExecStart=sh /run/load\n"})
+
+    def having(path: str) -> list[Host]:
+        return [host for host in nodes if not host.run("test", "-e", path).returncode]
+
+    nodes[0].sh("cluster group create LOAD --template systemd-unit unit=load")
+    nodes[0].sh("cluster group LOAD /online /wait:0 || true")
+    for command in (
+        "cluster group stop LOAD --force --wait && (cluster group LOAD /online /wait:0 || true)",
+        "cluster group LOAD /move /wait:0 || true",
+        "systemctl stop clussvc; systemctl start clussvc",
+        "cluster group delete LOAD --force",
+    ):
+        wait(lambda: having("/run/loading"), "the unit is starting")
+        (owner,) = having("/run/loading")
+        owner.sh(f"rm /run/loading; {command}")
+        wait(lambda: having("/run/saved"), f"it has saved its data after: {command}")
+        owner.sh("rm /run/saved")
+        wait_up(owner)
+    assert "resource.killed" not in history(owner)
+
+
 def test_a_shutdown_hands_over_units_of_any_order(nodes: list[Host]) -> None:
     *others, owner = nodes
     owner.sh("systemctl start multi-user.target")

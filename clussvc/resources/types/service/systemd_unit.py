@@ -341,7 +341,9 @@ class SystemdUnit:
     def _stop(self, units: Sequence[UnitStatus], limit_ms: int) -> None:
         """Stop these units and any that could activate them again, and wait for that."""
         names = dict.fromkeys(name for unit in units for name in (unit.id, *unit.triggered_by))
-        mode = [_SHUTDOWN] if _waits_for_shutdown(units) else []
+        # A starting unit has a job anyway, which hides whether its stop would wait for that of the cluster service.
+        is_starting = any(unit.active == "activating" and unit.job for unit in units)
+        mode = [_SHUTDOWN] if is_starting or _waits_for_shutdown(units) else []
         status, _ = self._systemctl.call("stop", *mode, "--", *names, limit_ms=limit_ms)
         if status:
             time.sleep(PAUSE_MS / 1000)
