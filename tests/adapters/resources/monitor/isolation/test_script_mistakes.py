@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import inspect
+import json
 import os
 import signal
+import socketserver
 import textwrap
+import threading
 from dataclasses import replace
 
 import pytest
@@ -31,6 +35,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.monitor.isolation.rate_limit import BURST
 from clussvc.resources.types.base import Process, Properties, Resource
 from clussvc.resources.types.config_check import ConfigCheck
+from clussvc.resources.types.ocf.service_client import SOCKET_NAME
 from clussvc.resources.types.script.generic_script import ScriptResource
 from clussvc.resources.types.script.loader import BASIC_ENTRY_POINTS
 from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS
@@ -53,11 +58,12 @@ OUTCOMES = [
     *(f"raise mistakes.ERRORS[{number}]" for number in range(len(mistakes.ERRORS))),
 ]
 PARAMETERS = {**dict.fromkeys((*BASIC_ENTRY_POINTS, "suspend", "resume"), ("resource",)), **OPTIONAL_FUNCTIONS}
-INSPECTED = ("check", "ready", "check_config", "find_running")
+VIEWS = {"has_position": {"final_position": "7"}, "replication_problem": {}, "stop_following": {"starts": {"B": "1"}}}
+INSPECTED = ("check", "ready", "check_config", "find_running", "claims")
 
 
 def script(directory, text, **private):
-    name = f"script{len(os.listdir(directory))}"
+    name = f"script{len([*directory.glob('*.py')])}"
     path = directory / f"{name}.py"
     path.write_text(HEADER + textwrap.dedent(text))
     return spec(name, "Generic Script", group=name, ScriptFilepath=str(path), **private)
@@ -170,9 +176,34 @@ def reach(node, faulty, entry_point):
             node.stop_resource(faulty)
 
 
+@pytest.fixture
+def switchover_view(node, entry_point):
+    """Stand in for the service, with a view of the replicas that makes the monitor call the entry point."""
+    if entry_point not in VIEWS:
+        yield
+        return
+    view = json.dumps({"attribute": "report", "term": 1, "recorded": None, **VIEWS[entry_point]})
+
+    class Answer(socketserver.StreamRequestHandler):
+        def handle(self):
+            self.rfile.read()
+            self.wfile.write(b"\0" + view.encode())
+
+    with contextlib.chdir(node.directory.parent):  # The whole path may be too long for a socket address.
+        server = socketserver.UnixStreamServer(SOCKET_NAME, Answer)
+    with server:
+        threading.Thread(target=server.serve_forever).start()
+        yield
+        (node.directory.parent / SOCKET_NAME).unlink()
+        server.shutdown()
+
+
+@pytest.mark.usefixtures("switchover_view")
 @pytest.mark.parametrize("entry_point", [name for name in PARAMETERS if name not in (*INSPECTED, "suspend", "resume")])
 def test_wrong_results_and_exceptions(node, entry_point):
     others = defining("promote", "pass") + defining("demote", "pass")
+    if entry_point == "client_endpoint":
+        others += defining("is_alive", "raise TimeoutError")
     for outcome in OUTCOMES:
         text = others + defining(entry_point, f"resource.add_property('Called', 1); {outcome}")
         faulty = node.script(text, looks_alive_interval_ms=2 if entry_point == "looks_alive" else 0)
@@ -348,6 +379,7 @@ def test_mistakes_in_checks_leave_other_scripts_ready(inspector, tmp_path):
 
         own, others = inspector.ready([("Generic Script", values), innocent])
         texts = [*own, *inspector.problems("Generic Script", values)]
+        texts += inspector.claims([("Generic Script", values)])[0]
         texts += [activity.text for activity in inspector.probe([probe], "NODE1").values()]
         try:
             texts += inspector.check_config(ConfigCheck(name="r", type="Generic Script", values=values))
