@@ -58,7 +58,11 @@ OUTCOMES = [
     *(f"raise mistakes.ERRORS[{number}]" for number in range(len(mistakes.ERRORS))),
 ]
 PARAMETERS = {**dict.fromkeys((*BASIC_ENTRY_POINTS, "suspend", "resume"), ("resource",)), **OPTIONAL_FUNCTIONS}
-VIEWS = {"has_position": {"final_position": "7"}, "replication_problem": {}, "stop_following": {"starts": {"B": "1"}}}
+VIEWS = {
+    "has_position": {"final_position": "7"},
+    "replication_problem": {},
+    "stop_following": {"starts": {"B": "NEW"}},
+}
 INSPECTED = ("check", "ready", "check_config", "find_running", "claims")
 
 
@@ -187,7 +191,7 @@ def switchover_view(node, entry_point):
     class Answer(socketserver.StreamRequestHandler):
         def handle(self):
             self.rfile.read()
-            self.wfile.write(b"\0" + view.encode())
+            self.wfile.write(b"\0" + view.replace("NEW", os.urandom(3).hex()).encode())
 
     with contextlib.chdir(node.directory.parent):  # The whole path may be too long for a socket address.
         server = socketserver.UnixStreamServer(SOCKET_NAME, Answer)
