@@ -94,6 +94,7 @@ def test_an_oom_kill_is_contained_and_shutdown_follows_dependencies(node: Machin
     systemd, stops the resources in dependency order.
     """
     before = [node.show(unit, "MainPID") for unit in ("clussvc", "db")]
+    eventually(lambda: applications(node), "the application has moved from its monitor's unit to the service's")
     (pid,) = applications(node)
     if MEMORY.is_dir():
         with node.limit_memory(pid):
