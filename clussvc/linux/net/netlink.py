@@ -2,7 +2,6 @@
 
 A dump that does not fit into one message is read in several steps, and may change in between. Entries that existed
 throughout may then be missing. The kernel flags such a dump (NLM_F_DUMP_INTR), and this module discards and repeats it.
-An entry that is missing from a dump therefore did not exist.
 """
 
 from __future__ import annotations

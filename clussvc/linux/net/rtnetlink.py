@@ -38,6 +38,8 @@ _IFA_F_SECONDARY, _IFA_F_DADFAILED = 0x01, 0x08
 NO_DUPLICATE_CHECK: Final = 0x02
 NO_ROUTE: Final = 0x200
 """Flags for adding an IPv6 address: skip duplicate address detection, and add no prefix route."""
+_ADDRESSES_IN_ONE_BATCH: Final = 24
+"""The first batch of a dump has almost 4 KiB, and an address takes at most about 130 bytes."""
 _SCOPE_HOST = 254
 _SO_ATTACH_FILTER = 26
 _INSTRUCTION: Final = struct.Struct("=HBBI")
@@ -172,25 +174,40 @@ def own_addresses() -> list[OwnAddress]:
     return _addresses(socket.AF_UNSPEC)
 
 
-def _addresses(wanted: int) -> list[OwnAddress]:
-    found = []
-    for kind, body in netlink.dump(netlink.ROUTE, _RTM_GETADDR, _ADDRESS.pack(wanted, 0, 0, 0, 0)):
-        family, prefix, flags, _, index = _ADDRESS.unpack_from(body)
-        if kind == _RTM_NEWADDR and family in (socket.AF_INET, socket.AF_INET6):
-            attributes = netlink.attributes(body[_ADDRESS.size :])
-            raw = attributes.get(_IFA_LOCAL) or attributes.get(_IFA_ADDRESS)
-            if raw is not None and len(raw) == (4 if family == socket.AF_INET else 16):
-                found.append(
-                    OwnAddress(
-                        index=index,
-                        address=ipaddress.ip_address(raw),
-                        prefix=prefix,
-                        duplicate=family == socket.AF_INET6 and bool(flags & _IFA_F_DADFAILED),
-                        secondary=family == socket.AF_INET and bool(flags & _IFA_F_SECONDARY),
-                        temporary=family == socket.AF_INET6 and bool(flags & _IFA_F_SECONDARY),
-                    )
-                )
-    return found
+def _addresses(family: int) -> list[OwnAddress]:
+    """Return every address that exists throughout the call, and perhaps some that come or go meanwhile.
+
+    The kernel resumes a dump by position. It unlinks an address before it counts the change, and newer kernels dump
+    without a lock, so a later batch can skip an entry without the flag for that. A second dump fills such a gap.
+    """
+    request = _ADDRESS.pack(family, 0, 0, 0, 0)
+    messages = netlink.dump(netlink.ROUTE, _RTM_GETADDR, request)
+    if len(messages) > _ADDRESSES_IN_ONE_BATCH:
+        messages += netlink.dump(netlink.ROUTE, _RTM_GETADDR, request)
+    distinct = {}
+    for kind, body in dict.fromkeys(messages):
+        address = _parse_address(body) if kind == _RTM_NEWADDR else None
+        if address is not None:
+            distinct[address.index, address.address, address.prefix] = address
+    return list(distinct.values())
+
+
+def _parse_address(body: bytes) -> OwnAddress | None:
+    family, prefix, flags, _, index = _ADDRESS.unpack_from(body)
+    if family not in (socket.AF_INET, socket.AF_INET6):
+        return None
+    attributes = netlink.attributes(body[_ADDRESS.size :])
+    raw = attributes.get(_IFA_LOCAL) or attributes.get(_IFA_ADDRESS)
+    if raw is None or len(raw) != (4 if family == socket.AF_INET else 16):
+        return None
+    return OwnAddress(
+        index=index,
+        address=ipaddress.ip_address(raw),
+        prefix=prefix,
+        duplicate=family == socket.AF_INET6 and bool(flags & _IFA_F_DADFAILED),
+        secondary=family == socket.AF_INET and bool(flags & _IFA_F_SECONDARY),
+        temporary=family == socket.AF_INET6 and bool(flags & _IFA_F_SECONDARY),
+    )
 
 
 def route_to(address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> Route | None:

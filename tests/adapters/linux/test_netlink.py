@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import ipaddress
+import itertools
 import os
 import select
 import shutil
 import subprocess
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from clussvc.linux.net import rtnetlink
+from clussvc.linux.net import netlink, rtnetlink
 from clussvc.linux.net.rtnetlink import Address
 from tests.adapters.quorum.tgt_target import NamespaceThread
 
@@ -64,6 +66,23 @@ def test_permanent_addresses_are_in_every_dump(machine: NamespaceThread, tmp_pat
 
     assert changing is not None and changing.wait() == 0
     assert {STEADY} == set(seen)
+
+
+@pytest.mark.parametrize("incomplete", [0, 1])
+def test_an_address_that_the_kernel_skips_without_a_flag_is_listed(machine, monkeypatch, incomplete) -> None:
+    """The kernel's race is too rare to wait for, so the test drops the entry from one of the real dumps."""
+    expected = machine.call(rtnetlink.addresses)
+    real_dump, numbers = netlink.dump, itertools.count()
+
+    def skipping_dump(*request):
+        messages = real_dump(*request)
+        if next(numbers) == incomplete:
+            del messages[CHANGING]
+        return messages
+
+    monkeypatch.setattr(netlink, "dump", skipping_dump)
+
+    assert Counter(expected) == Counter(machine.call(rtnetlink.addresses))
 
 
 def test_lifetime_extensions_wake_only_listeners_for_additions(machine: NamespaceThread) -> None:
