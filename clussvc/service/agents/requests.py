@@ -29,6 +29,7 @@ from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.node_attributes import ATTRIBUTES_LEVEL, attributes_of
 from clussvc.model.states import NodePhase
+from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess
 from clussvc.resources.types.ocf.metadata import duration_ms
 from clussvc.resources.types.ocf.service_client import INVALID, NOT_CONNECTED, NOT_FOUND
@@ -74,7 +75,7 @@ class AgentRequests:
             case ["clone" | "switchover" as kind, resource, known, wait_ms] if wait_ms.isdecimal():
                 read = clone_state if kind == "clone" else switchover_view
                 return 0, self._await_change(read, ResourceId(resource), known, monotonic_ms() + int(wait_ms))
-        return _query(config, request)
+        return _query(config, self._access.view(), request)
 
     def _attribute(self, node: Node, request: Sequence[str], *, transient: bool) -> Reply:
         match request:
@@ -103,7 +104,7 @@ class AgentRequests:
             index = max(index + 1, self._access.view().index)
 
 
-def _query(config: Config, request: Sequence[str]) -> Reply:
+def _query(config: Config, view: LiveView, request: Sequence[str]) -> Reply:
     nodes = config.nodes.values()
     match request:
         case ["all", name]:
@@ -116,13 +117,13 @@ def _query(config: Config, request: Sequence[str]) -> Reply:
         case ["nodes"]:
             lines = [f"{each.id} {each.name} {'member' if each.up else 'lost'}" for each in nodes]
         case ["status"]:
-            lines = [status_xml(config)]
+            lines = [status_xml(config, view)]
         case ["locate", wanted, quiet]:
             lines = [
                 node.name
                 if quiet
                 else f"resource {name} is running on: {node.name}{' Promoted' if role == 'Promoted' else ''}"
-                for name, node, role in active_resources(config)
+                for name, node, role in active_resources(config, view)
                 if name == wanted
             ]
         case _:

@@ -18,6 +18,7 @@ from clussvc.model.resources.clone_state import CloneState, Member, Role, member
 from clussvc.model.resources.ocf_agents import INSTANCE
 from clussvc.model.resources.switchover import PrimaryView, ReplicaView
 from clussvc.model.states import ResourceState
+from clussvc.model.view import LiveView
 
 
 def clone_state(config: Config, local: NodeId, clone: ResourceId) -> CloneState:
@@ -46,15 +47,21 @@ def switchover_view(config: Config, local: NodeId, key: ResourceId) -> PrimaryVi
     return None if primary is None else replica_view(config, primary, local)
 
 
-def active_resources(config: Config) -> Iterator[tuple[str, Node, str]]:
-    """Yield the name, the node and Pacemaker's role of each active resource."""
+def active_resources(config: Config, view: LiveView) -> Iterator[tuple[str, Node, str]]:
+    """Yield the name, the node and Pacemaker's role of each active resource.
+
+    After a power failure of the cluster, the log still shows the resources of nodes that have not returned. They are
+    left out, or an agent would try to join them.
+    """
+    absent = {node for node, peer in view.peers.items() if peer.silent_ms is None} - view.running
     for resource in config.resources.values():
-        if (node := _running_on(config, resource)) is not None and (role := _role(config, node, resource)):
+        node = _running_on(config, resource)
+        if node is not None and node.id not in absent and (role := _role(config, node, resource)):
             base = config.resources[resource.instance_of or resource.id]
             yield str(base.private.get(INSTANCE) or base.name), node, role
 
 
-def status_xml(config: Config) -> str:
+def status_xml(config: Config, view: LiveView) -> str:
     """Return the nodes and active resources as ``crm_mon`` does. Agents rely on its lines and order of attributes."""
     nodes = (
         f'<node name="{escape(node.name)}" id="{node.id}" online="{str(node.up).lower()}" '
@@ -64,7 +71,7 @@ def status_xml(config: Config) -> str:
     resources = (
         f'<resource id="{escape(name)}" role="{role}" active="true" orphaned="false" managed="true" failed="false" '
         f'nodes_running_on="1">\n<node name="{escape(node.name)}" id="{node.id}"/>\n</resource>'
-        for name, node, role in active_resources(config)
+        for name, node, role in active_resources(config, view)
     )
     body = "\n".join(("<nodes>", *nodes, "</nodes>", "<resources>", *resources, "</resources>"))
     return f"<pacemaker-result>\n{body}\n</pacemaker-result>"

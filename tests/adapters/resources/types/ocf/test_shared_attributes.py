@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import subprocess
+from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import NodeDown, NodeUp, SetNodeAttributes
+from clussvc.global_update.updates import CreateGroup, CreateResource, NodeDown, NodeUp, OnlineGroup, SetNodeAttributes
+from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.resources.node_attributes import ATTRIBUTES_MAX, VALUE_LENGTH_MAX
+from clussvc.model.view import PeerView
 from clussvc.resources.types.ocf.crm_shims import install_shims
 from clussvc.resources.types.ocf.service_link import DISCONNECTED, connect
 from clussvc.service.agents.attribute_writer import AttributeWriter
@@ -65,6 +68,28 @@ def test_membership_is_the_clusters(access, shell):
     assert (0, "NODE1 NODE2\nNODE3\n1") == shell("crm_node -p; crm_node -N 3; crm_node -q")
     assert "3 NODE3 lost" in shell("crm_node -l")[1]
     assert '<node name="NODE3" id="3" online="false"' in shell("crm_mon -1X")[1]
+
+
+def test_nothing_is_active_on_a_node_that_has_not_returned_from_a_power_failure(access, shell, monkeypatch):
+    """The log shows the node as up for some seconds more. Galera would wait for ever to join its instance."""
+    group, resource = GroupId("g"), ResourceId("r")
+    private = {"CommandLine": "/bin/true"}
+    for update in (
+        CreateGroup(group=group, name="G", on=3),
+        CreateResource(resource=resource, name="db", type="Generic Application", group=group, private=private),
+        OnlineGroup(group=group),
+    ):
+        assert access.execute(update) is None
+    assert (0, "NODE3") == shell("crm_resource --locate -Q -r db")
+    view = access.view()
+    never_heard = view.peers | {3: PeerView(silent_ms=None, lease_ms=0)}
+
+    monkeypatch.setattr(access, "view", lambda: replace(view, peers=never_heard))
+    assert 'id="db"' in shell("crm_mon -1X")[1], "another node hears it"
+
+    monkeypatch.setattr(access, "view", lambda: replace(view, peers=never_heard, running=frozenset({1, 2})))
+    assert 'id="db"' not in shell("crm_mon -1X")[1]
+    assert "" == shell("crm_resource --locate -Q -r db")[1]
 
 
 def test_bad_writes_fail(access, shell):
