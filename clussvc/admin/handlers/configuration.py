@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any, Final, cast
 
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
-from clussvc.admin.document_defaults import with_defaults, without_defaults
+from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.impact import consequences
 from clussvc.admin.many import Change, DryRun, WhatIfRun, prepare

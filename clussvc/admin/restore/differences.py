@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc.admin.document import AGENT, ATTRIBUTES, CLUSTER, LEFT_OUT, PARAMETERS, RESOURCES, TYPE, Plain, document_of
+from clussvc.admin.document import document_of
+from clussvc.admin.document.layout import AGENT, ATTRIBUTES, CLUSTER, LEFT_OUT, PARAMETERS, RESOURCES, TYPE, Plain
 from clussvc.global_update.object_values import NODE
 from clussvc.model.config import Config
 from clussvc.model.resources.ocf_agents import INSTANCE

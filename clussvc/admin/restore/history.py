@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from clussvc.admin.document import (
+from clussvc.admin.document.layout import (
     AGENT,
     ATTRIBUTES,
     EVERY_NODE,

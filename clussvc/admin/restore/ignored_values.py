@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from clussvc.admin.document import PARAMETERS, RESOURCES
+from clussvc.admin.document.layout import PARAMETERS, RESOURCES
 from clussvc.codec import to_plain
 from clussvc.model.config import Config
 from clussvc.model.resources.state_properties import file_may_set

@@ -5,7 +5,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from clussvc.admin.document import LEFT_OUT, PARAMETERS, RESOURCES, checked
+from clussvc.admin.document import checked
+from clussvc.admin.document.layout import LEFT_OUT, PARAMETERS, RESOURCES
 from clussvc.admin.views.dto import Plain
 from clussvc.model.config import Config
 

@@ -13,7 +13,8 @@ from typing import Any, Final
 
 import msgspec
 
-from clussvc.admin.document import RESOURCES, WISH, BadDocument, Plain, checked, with_secrets
+from clussvc.admin.document import BadDocument, checked, with_secrets
+from clussvc.admin.document.layout import RESOURCES, WISH, Plain
 from clussvc.admin.many import Change
 from clussvc.admin.restore.differences import fixed_settings, reset_later_values, unrestored_settings
 from clussvc.admin.restore.ignored_values import ignored_values

@@ -12,8 +12,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from clussvc.admin.document import WISH
-from clussvc.admin.document_references import references_of
+from clussvc.admin.document.layout import WISH
+from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.codec import to_plain
 from clussvc.constraints.dependencies import KINDS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.admin.document_defaults import with_defaults, without_defaults
+from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.server import AdminServer
 from cluster_cli.documents import parse_yaml
 from tests.cli.configuration.linux_style import linux_style

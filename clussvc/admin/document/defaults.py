@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from clussvc.admin.document import CLUSTER, EVERY_NODE, RESOURCES, BadDocument, Plain, checked
+from clussvc.admin.document.layout import CLUSTER, EVERY_NODE, RESOURCES, BadDocument, Plain, checked
 from clussvc.codec import to_plain
 from clussvc.global_update.object_values import DEPENDENCIES, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.levels import LEVEL_MAX

@@ -1,33 +1,42 @@
-"""Export and apply: the whole configuration as one document, and the changes that make a cluster match a document.
-
-A document consists of plain values and is meant for a file that people edit. Applying it sets what it specifies.
-Everything else stays unchanged, or is removed if the caller requests ``prune``. None means the default for a common
-property, and absence for a private property.
-
-This is the declarative configuration behind ``cluster /export`` and ``/apply``. Comparing a document with the cluster
-shows configuration drift.
-"""
+"""The changes that make a configuration match a document."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from clussvc.admin import values
-from clussvc.admin.document_references import References, reference_changes, references_of, shared_references
+from clussvc.admin.document.export import entry_of
+from clussvc.admin.document.layout import (
+    AGENT,
+    AMOUNTS,
+    ATTRIBUTES,
+    CLUSTER,
+    ENABLED,
+    EVERY_NODE,
+    LEFT_OUT,
+    NOT_LINES,
+    PARAMETERS,
+    RESOURCES,
+    SECTIONS,
+    SEPARATE,
+    TYPE,
+    WISH,
+    BadDocument,
+    Plain,
+    check_object,
+    checked,
+)
+from clussvc.admin.document.references import References, reference_changes, references_of, shared_references
 from clussvc.admin.many import Change
 from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.admin.values import Assigned
-from clussvc.codec import to_plain
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
-    ATTRIBUTE,
     DEPENDENCIES,
     FILES,
-    GROUP,
     KEYS,
     NODE,
     POSSIBLE_OWNERS,
@@ -45,137 +54,12 @@ from clussvc.model.properties import BadValue, common_values, convert, default_a
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE
-from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType, TypeDeclaration
-from clussvc.model.resources.state_properties import file_may_remove, file_may_set, is_state
+from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
+from clussvc.model.resources.state_properties import file_may_remove, file_may_set
 from clussvc.model.settings import Timing
 from clussvc.resources.checkpoints import normalize_path
 from clussvc.resources.dependency import disabled_resources
 from clussvc.resources.known_types import find_type
-
-Plain = dict[str, Any]
-
-CLUSTER: Final = "cluster"
-SECTIONS: Final[Mapping[str, str]] = {
-    "networks": "Network",
-    "nodes": "Node",
-    "resource types": "ResourceType",
-    "groups": "Group",
-    "fence devices": "Fence",
-}
-"""The sections other than ``cluster``, each with the API object that changes its entries."""
-PARAMETERS: Final = PRIVATE.removesuffix("/")
-ATTRIBUTES: Final = ATTRIBUTE.removesuffix("/")
-RESOURCES: Final = "Resources"
-LEFT_OUT: Final = "SecretsLeftOut"
-"""The key that lists the secret private properties omitted from an export. Applying leaves those unchanged."""
-EVERY_NODE: Final = "*"
-TYPE: Final = "Type"
-AGENT: Final = "Agent"
-SEPARATE: Final = "SeparateMonitor"
-ENABLED: Final = "Enabled"
-WISH: Final = "PersistentState"
-_NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
-"""Error text for a misplaced single value. It does not quote the value, which may be a password."""
-_AMOUNTS: Final = ("limits", "uses")
-"""The lists of NAME=NUMBER, which a document may also give as a mapping."""
-_KEYWORDS: Final = (
-    *(ENABLED, *REFERENCE_PROPERTIES),
-    *(PARAMETERS, ATTRIBUTES, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
-    *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
-)
-
-
-class BadDocument(Exception):
-    """The document is invalid; the message gives the location and the reason."""
-
-
-# --- export -----------------------------------------------------------------------------------------------------------
-
-
-def document_of(config: Config, *, reveal: bool = False) -> Plain:
-    """Return everything that administrators have configured, sorted by name. ``reveal`` includes the secrets."""
-    object_ = partial(_object, config, reveal=reveal)
-    groups: Plain = {}
-    for group in _by_name(each for each in config.groups.values() if each.instance_of is None):
-        members = {one.name: object_(one) for one in _by_name(config.resources_of(group.id))}
-        groups[group.name] = {**object_(group), RESOURCES: members}
-    types = {each.name: object_(each) for each in _by_name(config.types.values())}
-    return {
-        CLUSTER: object_(config),
-        "networks": {each.name: object_(each) for each in config.all_networks},
-        "nodes": {each.name: object_(each) for each in _by_name(config.nodes.values())},
-        "resource types": {name: entry for name, entry in types.items() if entry},
-        "groups": groups,
-        "fence devices": {each.name: object_(each) for each in _by_name(config.fence_devices.values())},
-    }
-
-
-def with_aliases(config: Config, document: Plain) -> Plain:
-    """Return an export with the documented names of the resource types instead of the stored ones.
-
-    Below functional level 2 the names stay, because a node of an earlier release may have to apply the document.
-    """
-
-    def name_of(stored: str) -> str:
-        alias = display_name(stored)
-        return stored if config.level < 2 or alias.casefold() in config.types else alias
-
-    def renamed(group: Plain) -> Plain:
-        return {RESOURCES: {name: each | {TYPE: name_of(each[TYPE])} for name, each in group[RESOURCES].items()}}
-
-    return document | {
-        "resource types": {name_of(name): entry for name, entry in document["resource types"].items()},
-        "groups": {name: group | renamed(group) for name, group in document["groups"].items()},
-    }
-
-
-def with_secrets(config: Config) -> Plain:
-    """Return the document including secrets, as a backup needs it."""
-    return document_of(config, reveal=True)
-
-
-def _is_state(item: ConfigObject, name: str) -> bool:
-    return isinstance(item, Resource) and is_state(item.type, name)
-
-
-def _by_name(objects: Iterable[Any]) -> list[Any]:
-    return sorted(objects, key=lambda each: (each.name.casefold(), each.name))
-
-
-def _object(config: Config, item: ConfigObject, *, reveal: bool = False) -> Plain:
-    """Return the document entry of one object, without its name."""
-    found: Plain = {}
-    private, secrets = {}, frozenset() if reveal else secrets_of(config, item)
-    kind = kind_of(item.effective if isinstance(item, RegisteredType) else item)
-    for name, value in values_of(config, item).items():
-        if name in secrets or (name.startswith(PRIVATE) and _is_state(item, name.removeprefix(PRIVATE))):
-            continue
-        if name.startswith(PRIVATE):
-            private[name.removeprefix(PRIVATE)] = to_plain(value)
-            continue
-        if name.startswith(ATTRIBUTE):
-            found.setdefault(ATTRIBUTES, {})[name.removeprefix(ATTRIBUTE)] = value
-            continue
-        known = find_property(kind, name)
-        if known is None or name in (TYPE, AGENT) or (name == SEPARATE and value):
-            found[name] = to_plain(value)
-        elif isinstance(item, RegisteredType) and getattr(item, known.attribute, None) is None:
-            # The property is not overridden. Omit it, so that it follows the type's declaration in later releases too.
-            continue
-        elif not known.read_only and known.level <= config.level:
-            found[name] = -1 if value == DWORD_MAX else to_plain(value)
-    if isinstance(item, Resource):
-        del found[GROUP]
-        possible = item.possible_owners
-        found[POSSIBLE_OWNERS] = EVERY_NODE if possible is None else [config.node_name(each) for each in possible]
-    if private:
-        found[PARAMETERS] = dict(sorted(private.items(), key=lambda each: each[0].casefold()))
-    if secrets:
-        found[LEFT_OUT] = sorted(name.removeprefix(PRIVATE) for name in secrets)
-    return found
-
-
-# --- apply ------------------------------------------------------------------------------------------------------------
 
 
 def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[tuple[str, str]] = ()) -> list[Change]:
@@ -185,44 +69,6 @@ def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[t
     Values are validated later, by the changes themselves.
     """
     return [*_Planner(config, checked(document), prune=prune, gone={*gone}).changes()]
-
-
-def checked(document: Plain) -> Plain:
-    """Return a copy of the document with keywords in canonical case. Raises BadDocument if its structure is wrong."""
-    known = (CLUSTER, *SECTIONS)
-    found = _with_canonical_keys(document, known)
-    for section, objects in found.items():
-        if section not in known:
-            raise BadDocument(f"it has an unknown section {section!r}; the sections are: {', '.join(known)}")
-        if objects is not None and not isinstance(objects, dict):
-            raise BadDocument(f"the section {section!r} must list objects, one per line, each name followed by a colon")
-        if section == CLUSTER:
-            found[section] = _with_canonical_keys(objects or {}, _KEYWORDS)
-        else:
-            found[section] = {
-                name: _checked_object(f"{section}: {name}", entry) for name, entry in (objects or {}).items()
-            }
-    for name, group in found.get("groups", {}).items():
-        if RESOURCES in group:
-            _check_object(f"groups: {name}: {RESOURCES}", group[RESOURCES])
-            members = (group[RESOURCES] or {}).items()
-            group[RESOURCES] = {each: _checked_object(f"groups: {name}: {each}", entry) for each, entry in members}
-    return found
-
-
-def _checked_object(where: str, entry: Any) -> Plain:
-    _check_object(where, entry)
-    return _with_canonical_keys(entry or {}, _KEYWORDS)
-
-
-def _with_canonical_keys(entry: Plain, keywords: Iterable[str]) -> Plain:
-    usual = {each.casefold(): each for each in keywords}
-    return {usual.get(name.casefold(), name): value for name, value in entry.items()}
-
-
-def _check_object(where: str, entry: object) -> None:
-    if entry is not None and not isinstance(entry, dict):
-        raise BadDocument(f"{where} {_NOT_LINES}")
 
 
 class _Planner:
@@ -305,7 +151,7 @@ class _Planner:
 
     def _attributes(self, node: Node, entry: Plain) -> Iterator[Change]:
         where = f"nodes: {node.name}: {ATTRIBUTES}"
-        _check_object(where, entry)
+        check_object(where, entry)
         wanted: Plain = dict.fromkeys(configured_attributes(node) if self._prune else ())
         for name, value in entry.items():
             if type(value) not in (str, int, type(None)):
@@ -532,14 +378,14 @@ class _Planner:
         """Return the common and the private properties that have to change."""
         private = entry.get(PARAMETERS) or {}
         if not isinstance(private, dict):
-            raise BadDocument(f"{PARAMETERS} of {item.name!r} {_NOT_LINES}")
+            raise BadDocument(f"{PARAMETERS} of {item.name!r} {NOT_LINES}")
         if joined := next((name for name, value in private.items() if value is None and ":" in name), None):
             raise BadDocument(f"{PARAMETERS} of {item.name!r} needs a space after the colon of {joined.split(':')[0]}")
         shown = item.effective if isinstance(item, RegisteredType) else item
         given = {name: _assigned(name, value) for name, value in _without(entry, PARAMETERS, LEFT_OUT).items()}
         common = {name: one for name, one in given.items() if _differs(shown, name, one)}
         if isinstance(item, RegisteredType) and self._prune:
-            common |= dict.fromkeys(_without(_object(self._config, item), PARAMETERS, LEFT_OUT, *given))
+            common |= dict.fromkeys(_without(entry_of(self._config, item), PARAMETERS, LEFT_OUT, *given))
         wanted = self._private(item, private, {*map(str.casefold, _texts(entry.get(LEFT_OUT)))}, whole=whole)
         return common, {name: one for name, one in wanted if _file_decides(item, name, removing=one is None)}
 
@@ -640,7 +486,7 @@ def _listed(entry: object, is_item: Callable[[str], bool] = lambda _: False) -> 
 def _assigned(name: str, value: object, *, private: bool = False) -> Assigned | None:
     if value is None:
         return None
-    if isinstance(value, dict) and not private and name.casefold() in _AMOUNTS:
+    if isinstance(value, dict) and not private and name.casefold() in AMOUNTS:
         value = [f"{key}={amount}" for key, amount in value.items()]
     if isinstance(value, dict):
         raise BadDocument(f"{name} has nested entries where a single value is expected")

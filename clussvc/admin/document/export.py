@@ -1,0 +1,118 @@
+"""The document that describes a configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from typing import Any
+
+from clussvc.admin.document.layout import (
+    AGENT,
+    ATTRIBUTES,
+    CLUSTER,
+    EVERY_NODE,
+    LEFT_OUT,
+    PARAMETERS,
+    RESOURCES,
+    SEPARATE,
+    TYPE,
+    Plain,
+)
+from clussvc.codec import to_plain
+from clussvc.global_update.object_values import (
+    ATTRIBUTE,
+    GROUP,
+    POSSIBLE_OWNERS,
+    PRIVATE,
+    ConfigObject,
+    secrets_of,
+    values_of,
+)
+from clussvc.model.aliases import display_name
+from clussvc.model.config import Config, Resource
+from clussvc.model.properties import find_property, kind_of
+from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType
+from clussvc.model.resources.state_properties import is_state
+
+
+def document_of(config: Config, *, reveal: bool = False) -> Plain:
+    """Return everything that administrators have configured, sorted by name. ``reveal`` includes the secrets."""
+    object_ = partial(entry_of, config, reveal=reveal)
+    groups: Plain = {}
+    for group in _by_name(each for each in config.groups.values() if each.instance_of is None):
+        members = {one.name: object_(one) for one in _by_name(config.resources_of(group.id))}
+        groups[group.name] = {**object_(group), RESOURCES: members}
+    types = {each.name: object_(each) for each in _by_name(config.types.values())}
+    return {
+        CLUSTER: object_(config),
+        "networks": {each.name: object_(each) for each in config.all_networks},
+        "nodes": {each.name: object_(each) for each in _by_name(config.nodes.values())},
+        "resource types": {name: entry for name, entry in types.items() if entry},
+        "groups": groups,
+        "fence devices": {each.name: object_(each) for each in _by_name(config.fence_devices.values())},
+    }
+
+
+def with_aliases(config: Config, document: Plain) -> Plain:
+    """Return an export with the documented names of the resource types instead of the stored ones.
+
+    Below functional level 2 the names stay, because a node of an earlier release may have to apply the document.
+    """
+
+    def name_of(stored: str) -> str:
+        alias = display_name(stored)
+        return stored if config.level < 2 or alias.casefold() in config.types else alias
+
+    def renamed(group: Plain) -> Plain:
+        return {RESOURCES: {name: each | {TYPE: name_of(each[TYPE])} for name, each in group[RESOURCES].items()}}
+
+    return document | {
+        "resource types": {name_of(name): entry for name, entry in document["resource types"].items()},
+        "groups": {name: group | renamed(group) for name, group in document["groups"].items()},
+    }
+
+
+def with_secrets(config: Config) -> Plain:
+    """Return the document including secrets, as a backup needs it."""
+    return document_of(config, reveal=True)
+
+
+def _is_state(item: ConfigObject, name: str) -> bool:
+    return isinstance(item, Resource) and is_state(item.type, name)
+
+
+def _by_name(objects: Iterable[Any]) -> list[Any]:
+    return sorted(objects, key=lambda each: (each.name.casefold(), each.name))
+
+
+def entry_of(config: Config, item: ConfigObject, *, reveal: bool = False) -> Plain:
+    """Return the document entry of one object, without its name."""
+    found: Plain = {}
+    private, secrets = {}, frozenset() if reveal else secrets_of(config, item)
+    kind = kind_of(item.effective if isinstance(item, RegisteredType) else item)
+    for name, value in values_of(config, item).items():
+        if name in secrets or (name.startswith(PRIVATE) and _is_state(item, name.removeprefix(PRIVATE))):
+            continue
+        if name.startswith(PRIVATE):
+            private[name.removeprefix(PRIVATE)] = to_plain(value)
+            continue
+        if name.startswith(ATTRIBUTE):
+            found.setdefault(ATTRIBUTES, {})[name.removeprefix(ATTRIBUTE)] = value
+            continue
+        known = find_property(kind, name)
+        if known is None or name in (TYPE, AGENT) or (name == SEPARATE and value):
+            found[name] = to_plain(value)
+        elif isinstance(item, RegisteredType) and getattr(item, known.attribute, None) is None:
+            # The property is not overridden. Omit it, so that it follows the type's declaration in later releases too.
+            continue
+        elif not known.read_only and known.level <= config.level:
+            found[name] = -1 if value == DWORD_MAX else to_plain(value)
+    if isinstance(item, Resource):
+        del found[GROUP]
+        possible = item.possible_owners
+        found[POSSIBLE_OWNERS] = EVERY_NODE if possible is None else [config.node_name(each) for each in possible]
+    if private:
+        found[PARAMETERS] = dict(sorted(private.items(), key=lambda each: each[0].casefold()))
+    if secrets:
+        found[LEFT_OUT] = sorted(name.removeprefix(PRIVATE) for name in secrets)
+    return found

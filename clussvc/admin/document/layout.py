@@ -1,0 +1,94 @@
+"""The sections and keywords of a document, and the check of its structure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
+from clussvc.global_update.object_values import (
+    ALTERNATIVES,
+    ATTRIBUTE,
+    DEPENDENCIES,
+    FILES,
+    KEYS,
+    NODE,
+    POSSIBLE_OWNERS,
+    PREFERRED_OWNERS,
+    PRIVATE,
+)
+
+Plain = dict[str, Any]
+
+CLUSTER: Final = "cluster"
+SECTIONS: Final[Mapping[str, str]] = {
+    "networks": "Network",
+    "nodes": "Node",
+    "resource types": "ResourceType",
+    "groups": "Group",
+    "fence devices": "Fence",
+}
+"""The sections other than ``cluster``, each with the API object that changes its entries."""
+PARAMETERS: Final = PRIVATE.removesuffix("/")
+ATTRIBUTES: Final = ATTRIBUTE.removesuffix("/")
+RESOURCES: Final = "Resources"
+LEFT_OUT: Final = "SecretsLeftOut"
+"""The key that lists the secret private properties omitted from an export. Applying leaves those unchanged."""
+EVERY_NODE: Final = "*"
+TYPE: Final = "Type"
+AGENT: Final = "Agent"
+SEPARATE: Final = "SeparateMonitor"
+ENABLED: Final = "Enabled"
+WISH: Final = "PersistentState"
+NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
+"""Error text for a misplaced single value. It does not quote the value, which may be a password."""
+AMOUNTS: Final = ("limits", "uses")
+"""The lists of NAME=NUMBER, which a document may also give as a mapping."""
+_KEYWORDS: Final = (
+    *(ENABLED, *REFERENCE_PROPERTIES),
+    *(PARAMETERS, ATTRIBUTES, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
+    *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
+)
+
+
+class BadDocument(Exception):
+    """The document is invalid; the message gives the location and the reason."""
+
+
+def checked(document: Plain) -> Plain:
+    """Return a copy of the document with keywords in canonical case. Raises BadDocument if its structure is wrong."""
+    known = (CLUSTER, *SECTIONS)
+    found = _with_canonical_keys(document, known)
+    for section, objects in found.items():
+        if section not in known:
+            raise BadDocument(f"it has an unknown section {section!r}; the sections are: {', '.join(known)}")
+        if objects is not None and not isinstance(objects, dict):
+            raise BadDocument(f"the section {section!r} must list objects, one per line, each name followed by a colon")
+        if section == CLUSTER:
+            found[section] = _with_canonical_keys(objects or {}, _KEYWORDS)
+        else:
+            found[section] = {
+                name: _checked_object(f"{section}: {name}", entry) for name, entry in (objects or {}).items()
+            }
+    for name, group in found.get("groups", {}).items():
+        if RESOURCES in group:
+            check_object(f"groups: {name}: {RESOURCES}", group[RESOURCES])
+            members = (group[RESOURCES] or {}).items()
+            group[RESOURCES] = {each: _checked_object(f"groups: {name}: {each}", entry) for each, entry in members}
+    return found
+
+
+def _checked_object(where: str, entry: Any) -> Plain:
+    check_object(where, entry)
+    return _with_canonical_keys(entry or {}, _KEYWORDS)
+
+
+def _with_canonical_keys(entry: Plain, keywords: Iterable[str]) -> Plain:
+    usual = {each.casefold(): each for each in keywords}
+    return {usual.get(name.casefold(), name): value for name, value in entry.items()}
+
+
+def check_object(where: str, entry: object) -> None:
+    """Raise BadDocument unless the entry is a mapping or empty."""
+    if entry is not None and not isinstance(entry, dict):
+        raise BadDocument(f"{where} {NOT_LINES}")
