@@ -25,10 +25,16 @@ VALUES_MAX: Final = 500_000
 _FENCED: Final = re.compile(r"\s*```[^\n]*\n(?P<yaml>.*\n)```\s*", re.DOTALL)
 _ODD_SPACE: Final = re.compile(r"^[ -]*[\u00a0\u2007\u202f]|^[^:#'\"]*:[\u00a0\u2007\u202f]")
 _NO_BREAK: Final = "it has a no-break space, as text copied from a web page does; type an ordinary space"
+_NOT_A_LIST: Final = (
+    "list items must be single values. Objects are not listed with '-', but under their names, as in "
+    "'Resources: {APP: {Type: Generic Application}}'. An item that contains ': ' needs quotes"
+)
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,18})")
 _QUOTED: Final = ("'", '"', "|", ">")
 _TAGS: Final = ("map", "seq", "str", "int", "float", "bool", "null", "timestamp", "merge", "value")
 """Standard tags, whether implicit or explicit. They are accepted and ignored."""
+_IGNORED_PREFIX: Final = "x-"
+"""Begins the names of sections that only hold anchors, as in a Compose file."""
 _NULL_TEXTS: Final = ("", "~", "null", "Null", "NULL")
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
@@ -109,7 +115,7 @@ def parse_yaml(text: str) -> dict[str, Any]:
     except RecursionError:
         raise ValueError("it refers to itself, or is nested too deeply") from None
     assert isinstance(found, dict)
-    return found
+    return {name: section for name, section in found.items() if not name.casefold().startswith(_IGNORED_PREFIX)}
 
 
 def _describe_error(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
@@ -157,7 +163,9 @@ class _Reader:
             return self._mapping(node)
         if isinstance(node, yaml.SequenceNode):
             items = [self.value(each) for each in node.value]
-            if any(isinstance(each, (dict, list)) for each in items):
+            if any(isinstance(item, dict) for item in items):
+                raise ValueError(f"line {line}: {_NOT_A_LIST}")
+            if any(isinstance(item, list) for item in items):
                 raise ValueError(f"line {line}: list items must be single values")
             return ["" if each is None else str(each) for each in items]
         assert isinstance(node, yaml.ScalarNode)
@@ -176,16 +184,30 @@ class _Reader:
     def _mapping(self, node: yaml.MappingNode) -> dict[str, Any]:
         found: dict[str, Any] = {}
         folded: set[str] = set()
+        merged: list[dict[str, Any]] = []
         for key, value in node.value:
             line = key.start_mark.line + 1
             if not isinstance(key, yaml.ScalarNode):
                 raise ValueError(f"line {line}: a name is expected before the colon")
             if key.value == "<<" and key.style not in _QUOTED:
-                raise ValueError(f"line {line}: merge keys ('<<') are not supported; write the entries out")
+                merged += self._merged(value, line)
+                continue
             if key.value.casefold() in folded:
                 raise ValueError(f"line {line}: {key.value!r} appears twice")
             if key.style not in _QUOTED and (odd := _odd_space([key.value], line - 1)):
                 raise ValueError(odd)
             folded.add(key.value.casefold())
             found[key.value] = self.value(value)
+        # The mapping's own entries win, and then those of the earlier source.
+        for name, value in (entry for source in merged for entry in source.items()):
+            if name.casefold() not in folded:
+                folded.add(name.casefold())
+                found[name] = value
         return found
+
+    def _merged(self, node: yaml.Node, line: int) -> list[dict[str, Any]]:
+        """Return the mappings that a merge key names."""
+        sources = node.value if isinstance(node, yaml.SequenceNode) else [node]
+        if not all(isinstance(source, yaml.MappingNode) for source in sources):
+            raise ValueError(f"line {line}: '<<' needs a mapping or a list of them, as in '<<: *defaults'")
+        return [self.value(source) for source in sources]

@@ -12,6 +12,7 @@ from typing import Any, Final, Literal
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
+from clussvc.model.user_input import units
 from clussvc.model.wording import plain_wording
 from cluster_cli import impact, streams
 
@@ -292,9 +293,21 @@ def wait_limit(argument: str | None, *, given: bool, default_s: float | None) ->
         return default_s
     if not argument:
         return None
-    if not argument.isdecimal() or int(argument) > 86_400:
-        raise CommandFailed(87, f"/wait:{argument} is not a number of seconds (0 to 86400).", "bad-argument")
-    return float(argument)
+    limit_s = amount_of("wait", argument, "s")
+    if limit_s > 86_400:
+        raise CommandFailed(87, f"/wait:{argument} is longer than a day; use /wait alone for no limit.", "bad-argument")
+    return float(limit_s)
+
+
+def amount_of(option: str, argument: str, unit: str) -> int:
+    """Convert an option's duration or size to a whole number of ``unit``. Raises CommandFailed."""
+    try:
+        amount = units.parse(argument, unit)
+    except ValueError as error:
+        raise CommandFailed(87, f"/{option}: {error}.", "bad-argument") from error
+    if amount < 0:
+        raise CommandFailed(87, f"/{option}:{argument} is negative; give 0 or more.", "bad-argument")
+    return amount
 
 
 STATUS_BY_ERROR = {

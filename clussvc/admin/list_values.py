@@ -7,11 +7,12 @@ list start in a known way, a fragment that cannot start an item belongs to the p
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.resources.samba_settings import NAME_PATTERN
 
 if TYPE_CHECKING:
@@ -44,6 +45,28 @@ _ITEM_STARTS: Final[Mapping[tuple[str, str], str]] = {
     ("PostgreSQL Copy", "SourceSecrets"): _ASSIGNMENT,
 }
 """The pattern that starts an item, by type and property. The cluster's own settings have no type."""
+
+
+_ARGUMENT_LISTS: Final = re.compile(r"\w*Command(Line)?|On[A-Z]\w+|Options|StartupParameters|Target")
+"""The names of the built-in types' texts that are split into arguments as a shell would."""
+
+
+def takes_arguments(info: TypeDeclaration, known: PropertyInfo) -> bool:
+    """Return whether a property is a command line."""
+    return known.kind == "S" and not info.package and _ARGUMENT_LISTS.fullmatch(known.name) is not None
+
+
+def as_declared(info: TypeDeclaration | None, name: str, value: object) -> object:
+    """Convert a value of a document that is a list where a command line is declared, or one line where a list is."""
+    known = info.property_named(name) if info else None
+    if info is None or known is None or info.package:
+        return value
+    if isinstance(value, list | tuple) and len(value) > 1 and takes_arguments(info, known):
+        return shlex.join(map(str, value))
+    items_have_commas = known.name in FREE_TEXT_LISTS or (info.name, known.name) in _ITEM_STARTS
+    if isinstance(value, str) and "," in value and known.kind == "M" and not items_have_commas:
+        return [item.strip() for item in value.split(",")]
+    return value
 
 
 def how_to_quote(name: str) -> str:

@@ -1,7 +1,8 @@
 """Conversion of command-line property values to typed values, by declaration, stored value or explicit format.
 
 A client sends each value as text, and also split at its commas. Only the server has the declarations that say whether
-it is a number, a string or a list. ``apply`` decides whether the value is *allowed*, for all clients alike.
+it is a number, a duration, a string or a list, so every front end gets the same result. ``apply`` decides whether
+the value is *allowed*.
 """
 
 from __future__ import annotations
@@ -14,11 +15,13 @@ from clussvc.admin.list_values import items_of
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.properties import as_number, find_property, kind_of
+from clussvc.model.properties import PropertyDef, as_number, find_property, kind_of
 from clussvc.model.reports import Report
-from clussvc.model.resources.resource_type import DWORD_MAX, TypeDeclaration
+from clussvc.model.resources.resource_type import DWORD_MAX, PropertyInfo, TypeDeclaration
 from clussvc.model.security.access_lists import SECURITY, edited
 from clussvc.model.security.secrets import MASK, looks_secret, with_secrets_kept
+from clussvc.model.settings import parse_profile
+from clussvc.model.user_input import units
 from clussvc.model.user_input.channel_settings import HEADERS
 
 _KINDS = {
@@ -50,20 +53,42 @@ def common_changes(
     owner: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
     assigned: list[Assigned],
     reset: list[str],
-) -> dict[str, PropertyValue | None]:
-    """Convert values of common properties. Unknown names are passed on, and ``apply`` refuses them."""
+) -> dict[str, PropertyValue | None] | Report:
+    """Convert values of common properties, or return a refusal. Unknown names are left to ``apply``."""
     changes: dict[str, PropertyValue | None] = dict.fromkeys(reset)
     for one in assigned:
         definition = find_property(kind_of(owner), one.name)
-        value = _value(one, definition.kind if definition else "S")
-        if definition is not None and definition.form == "flag" and isinstance(value, str):
-            value = _FLAGS.get(value.strip().casefold(), value)
-        changes[one.name] = value
+        try:
+            changes[one.name] = one.text if definition is None else _common_value(one, definition)
+        except ValueError as error:
+            return reports.bad_property(f"{kind_of(owner)} {owner.name!r}", one.name, str(error))
     return changes
 
 
-_FLAGS = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
+def _common_value(one: Assigned, definition: PropertyDef) -> PropertyValue:
+    """Raises ValueError with a message for the user."""
+    if definition.form == "profile" and units.is_duration(one.text) and parse_profile(one.text) is None:
+        return f"{units.parse(one.text, 'ms')}ms"
+    if definition.form == "flag":
+        one = _as_flag(one, FLAGS | DESIRED_STATES if definition.attribute == "persistent_state" else FLAGS)
+    return _value(_in_stored_unit(one, units.COMMON.get(definition.name.casefold(), units.PLAIN)), definition.kind)
+
+
+def _as_flag(one: Assigned, words: Mapping[str, int]) -> Assigned:
+    return replace(one, text=str(words.get(one.text.strip().casefold(), one.text)))
+
+
+def _in_stored_unit(one: Assigned, quantity: units.Quantity) -> Assigned:
+    """Convert a duration or a size. Raises ValueError. Plain numbers and unknown words stay as they are."""
+    has_amount = re.match(r"\s*-?[0-9]", one.text) is not None and not isinstance(_value(one, "D"), int)
+    is_unset = bool(quantity.unset) and one.text.strip().casefold() == quantity.unset
+    return replace(one, text=quantity.stored(one.text)) if has_amount or is_unset else one
+
+
+FLAGS = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
 """Accepted spellings of boolean values."""
+DESIRED_STATES = {"online": 1, "started": 1, "offline": 0, "stopped": 0}
+"""Further spellings of PersistentState."""
 
 _WINDOWS_PATH = re.compile(r"[A-Za-z]:[\\/]|\\\\")
 
@@ -75,6 +100,8 @@ def private_changes(
     assigned: list[Assigned],
     reset: list[str],
     marked: Collection[str] = (),
+    *,
+    of_cluster: bool = False,
 ) -> dict[str, PropertyValue | None] | Report:
     """Convert values of private properties, or return a refusal. Names get their declared or stored spelling.
 
@@ -90,11 +117,12 @@ def private_changes(
             return reports.bad_property(owner, name, reason)
     for one in assigned:
         name = _canonical_name(one.name, present, info)
+        declared = info.property_named(name) if info else None
         try:
             one = _in_stored_form(replace(one, name=name), info, changes.get(name, present.get(name)))
+            one = _as_declared(one, declared, of_cluster=of_cluster)
         except ValueError as error:
             return reports.bad_property(owner, name, str(error))
-        declared = info.property_named(name) if info else None
         kind = declared.kind if declared else _undeclared_kind(one, present.get(name), typed=info is not None)
         if kind == "M" and one.format is None:
             one = replace(one, parts=items_of(info.name if info else "", _list_name(name), one.text, one.parts))
@@ -110,6 +138,15 @@ def private_changes(
             return reports.bad_property(owner, name, f"it must be a number, and {quoted} is not")
         changes[name] = value
     return changes
+
+
+def _as_declared(one: Assigned, declared: PropertyInfo | None, *, of_cluster: bool) -> Assigned:
+    """Convert the durations, sizes and flags among the private properties. Raises ValueError."""
+    if declared is None:
+        return _in_stored_unit(one, units.SETTINGS.get(one.name.casefold(), units.PLAIN)) if of_cluster else one
+    if declared.kind == "D" and declared.maximum == 1:
+        return _as_flag(one, FLAGS)
+    return _in_stored_unit(one, units.declared(declared.name, declared.kind, declared.doc))
 
 
 def _in_stored_form(one: Assigned, info: TypeDeclaration | None, stored: PropertyValue | None) -> Assigned:

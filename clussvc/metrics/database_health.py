@@ -13,14 +13,11 @@ from clussvc.health.replication import PRIMARY, REPLICA, Replica, replications
 from clussvc.metrics.health import HealthStatus, can_act, node_health
 from clussvc.model.config import Config
 from clussvc.model.resources.figures import ClusterFigures
+from clussvc.model.user_input import units
 from clussvc.model.view import LiveView
 
 ROLES: Final = ("primary", "read-write", "replica", "read-only", "sync", "async")
 _ALIASES: Final = {"leader": "primary", "master": "primary"}
-_BYTES: Final = {"": 1, "b": 1} | {
-    f"{prefix}{suffix}": 1024**power for power, prefix in enumerate("kmgt", 1) for suffix in ("b", "ib")
-}
-_MILLISECONDS: Final = {"ms": 1, "s": 1_000, "min": 60_000, "h": 3_600_000}
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,10 +57,12 @@ def _limits(query: str) -> list[_Limit] | None:
     """Parse the query. A mistake gives None, because ignoring it would send clients to a stale replica."""
     limits = []
     for name, text in parse_qsl(query, keep_blank_values=True):
-        found = re.fullmatch(r"([0-9]{1,18}) ?([a-z]*)", text.lower())
-        if name != "lag" or found is None or (factor := (_BYTES | _MILLISECONDS).get(found[2])) is None:
+        is_time = units.is_duration(text)
+        is_size = units.is_size(text) or re.fullmatch("[0-9]{1,18}", text) is not None
+        # 5m could mean minutes or mebibytes.
+        if name != "lag" or is_time == is_size or "-" in text:
             return None
-        limits.append(_Limit(int(found[1]) * factor, found[2] in _MILLISECONDS))
+        limits.append(_Limit(units.parse(text, "ms" if is_time else "B"), is_time))
     return limits
 
 

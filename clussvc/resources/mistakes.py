@@ -14,6 +14,8 @@ from typing import Final
 
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.resources.mirrors import DISK_TYPES
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import (
     PropertyOwner,
     SettingProblem,
@@ -31,6 +33,7 @@ _WITH_COMMAND_LINE: Final = frozenset({"Generic Application", "Scheduled Task", 
 _MILLISECONDS: Final = {
     "PendingTimeout": ("pending_timeout_ms", 1_000),
     "RestartPeriod": ("restart_period_ms", 1_000),
+    "RetryPeriodOnFailure": ("retry_period_on_failure_ms", 1_000),
     "LooksAlivePollInterval": ("looks_alive_poll_interval_ms", 500),
     "IsAlivePollInterval": ("is_alive_poll_interval_ms", 500),
 }
@@ -50,6 +53,7 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         info = find_type(config, owner.type)
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
         found = [*setting_problems(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
+        found += _implausible_durations(owner, info)
         found += _of_disk(config, owner)
         found += _of_volume(config, owner)
         found += level_mistakes(config, owner)
@@ -80,9 +84,19 @@ def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
             yield SettingProblem(
                 name="StartupParameters", reason=f"it cannot be split into arguments: {str(error).lower()}"
             )
-    for name, (attribute, limit_ms) in _MILLISECONDS.items():
-        if 0 < (value := getattr(resource, attribute) or 0) < limit_ms:
-            reason = f"it is in milliseconds; for {value} seconds write {value * 1_000}"
+
+
+def _implausible_durations(resource: Resource, info: TypeDeclaration | None) -> Iterator[SettingProblem]:
+    """Find numbers of milliseconds that were probably meant as seconds."""
+    values = {name: (getattr(resource, field), limit_ms) for name, (field, limit_ms) in _MILLISECONDS.items()}
+    for known in info.private if info else ():
+        # A declared minimum refuses the implausible values.
+        is_wait = known.name.endswith(("Timeout", "Delay", "Period")) and not known.minimum
+        if is_wait and units.declared(known.name, known.kind, known.doc).unit == "ms":
+            values[known.name] = resource.private.get(known.name), 1_000
+    for name, (value, limit_ms) in values.items():
+        if isinstance(value, int) and 0 < value < limit_ms:
+            reason = f"it is in milliseconds; for {value} seconds write {value}s"
             yield SettingProblem(name=name, reason=reason, certain=False)
 
 

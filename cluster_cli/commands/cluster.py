@@ -15,7 +15,7 @@ from cluster_cli import render
 from cluster_cli.commands import common, maintenance
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import CommandFailed, Session, amount_of
 
 TOKEN_VALID_S = 3_600
 TOKENS_MAX = 16
@@ -184,11 +184,8 @@ QUORUMS: Final = {
 def _quorum(invocation: Invocation, session: Session) -> Screen:
     wanted, size = invocation.argument("quorumresource"), invocation.argument("maxlogsize") or "0"
     hold = invocation.argument("hold") or ("" if invocation.has("hold") else "0")
-    if not size.isdecimal():
-        raise CommandFailed(87, f"/maxlogsize:{size} is not a number of KB.", "bad-argument")
-    if not hold.isdecimal() and hold.casefold() != "auto":
-        raise CommandFailed(87, f"/hold:{hold} is neither a number of milliseconds nor auto.", "bad-argument")
-    hold_ms = int(hold) if hold.isdecimal() else -1
+    size_kb = amount_of("maxlogsize", size, "KiB")
+    hold_ms = -1 if hold.casefold() == "auto" else amount_of("hold", hold, "ms")
     path, force = invocation.argument("path") or "", invocation.has("force")
     witness, credential = invocation.argument("witness"), invocation.argument("credential")
     if credential:
@@ -200,14 +197,14 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         _set_witness(session, "" if witness.casefold() == "none" else witness, force=force)
     if invocation.has("renewlog"):
         session.change("Cluster", "renew_log")
-    if wanted or path or int(size) or hold_ms:
+    if wanted or path or size_kb or hold_ms:
         kind = QUORUMS.get((wanted or "").casefold())
         if wanted and kind is None and path:
             raise CommandFailed(
                 87, f"'{wanted}' is not majority, local or disk; the disk itself is given with /path.", "bad-argument"
             )
         location = path or (wanted or "" if kind is None else "")
-        session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, location, force)
+        session.change("Cluster", "set_quorum", kind or "", size_kb, hold_ms, location, force)
     data = session.call("Cluster", "quorum")
     changed_store = bool(witness or credential) and is_store_url(data["witness"])
     if changed_store:
@@ -355,10 +352,10 @@ def _create(invocation: Invocation, session: Session) -> Screen:
             87, "/create needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
         )
     args = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
-    for option, flag in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
-        value = invocation.argument(option)
-        if value:
-            args += [flag, value]
+    if quorum := invocation.argument("quorumresource"):
+        args += ["--quorum", quorum]
+    if size := invocation.argument("maxlogsize"):
+        args += ["--max-log-size", str(amount_of("maxlogsize", size, "KiB"))]
     return _service([*args, *(["--force"] if invocation.has("force") else [])], name)
 
 
@@ -391,16 +388,14 @@ def _add_nodes(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(
             87, f"{len(names)} nodes were named; at most {TOKENS_MAX} can be added at once.", "bad-argument"
         )
-    valid = invocation.argument("validfor") or str(TOKEN_VALID_S)
-    if not valid.isdecimal():
-        raise CommandFailed(87, f"/validfor:{valid} is not a number of seconds.", "bad-argument")
+    valid_s = amount_of("validfor", invocation.argument("validfor") or str(TOKEN_VALID_S), "s")
     created = []
     for name in names:
-        token = session.call("Cluster", "make_join_token", name, int(valid))
-        created.append({"node": name or None, "token": token, "valid_s": int(valid)})
+        token = session.call("Cluster", "make_join_token", name, valid_s)
+        created.append({"node": name or None, "token": token, "valid_s": valid_s})
     lines = []
     for one in created:
-        lines.append(f"On {one['node'] or 'the new machine'}, within {_duration(int(valid))}:")
+        lines.append(f"On {one['node'] or 'the new machine'}, within {_duration(valid_s)}:")
         lines.append(
             f"  cluster /join:{one['token']}"
             + (f" /node:{one['node']}" if one["node"] else "")

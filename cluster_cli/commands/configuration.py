@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -38,6 +39,8 @@ _Compare = Callable[[], Mapping[str, Any]]
 
 def export(invocation: Invocation, session: Session) -> Screen:
     """Write the configuration to a file, or show it."""
+    if invocation.has("schema"):
+        return _export_schema(invocation.argument("export"), session)
     if invocation.has("nodefaults") and not session.has_impact:
         message = "The answering node runs an earlier release, which always exports the defaults; omit /nodefaults."
         raise CommandFailed(50, message, "not-supported")
@@ -47,7 +50,20 @@ def export(invocation: Invocation, session: Session) -> Screen:
     if session.has_impact and not (session.stored_names or prints_data):
         options["aliases"] = True
     document = session.call("Configuration", "export", **options)
-    text = documents.to_yaml(document)
+    return _write(name, "The configuration", document, documents.to_yaml(document), session)
+
+
+def _export_schema(name: str | None, session: Session) -> Screen:
+    try:
+        schema = session.call("Configuration", "schema")
+    except AttributeError as error:
+        message = "The answering node runs an earlier release, which has no schema; upgrade it first."
+        raise CommandFailed(50, message, "not-supported") from error
+    return _write(name, "The schema", schema, json.dumps(schema, indent=2) + "\n", session)
+
+
+def _write(name: str | None, what: str, document: Any, text: str, session: Session) -> Screen:
+    """Write an export to a file, or show it."""
     if not name or name == "-":
         return Screen(text=text.rstrip("\n"), data=document)
     if documents.is_backup(name):
@@ -56,7 +72,7 @@ def export(invocation: Invocation, session: Session) -> Screen:
             raise CommandFailed(80, f"{risk} Choose another name, or delete the file first.", "file-exists")
         session.accept_risks([risk])
     documents.write(name, text)
-    return Screen(text=f"The configuration was written to {name}.", data={"file": name})
+    return Screen(text=f"{what} was written to {name}.", data={"file": name})
 
 
 def apply(invocation: Invocation, session: Session) -> Screen:

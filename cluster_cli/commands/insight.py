@@ -10,16 +10,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
+from clussvc.model.user_input import units
 from cluster_cli import render
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import CommandFailed, Session, amount_of
 
 EVENTS_SHOWN = 50
 ABOUT = {"last": "outage", "changes": "changes", "refusals": "refusals"}
 COLUMNS = ("event_id", "severity", "name", "object", "node", "who", "reason", "message")
-_UNIT_MS = {"s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
+
 MEASURED_S = 10
 MEASURED_S_MAX = 3_600
 EVENTS_MAX = 1_000
@@ -144,7 +145,7 @@ def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:
 
 def _validate_timing(invocation: Invocation, session: Session) -> Screen:
     """Measure heartbeat latency and jitter for a while, and recommend a timing profile."""
-    seconds = number_argument(invocation, "seconds", MEASURED_S)
+    seconds = amount_argument(invocation, "seconds", "s", MEASURED_S)
     if not 1 <= seconds <= MEASURED_S_MAX:
         raise CommandFailed(87, f"/seconds:{seconds} must be between 1 and {MEASURED_S_MAX}.", "bad-argument")
     session.call("Cluster", "measure_timing")
@@ -229,9 +230,8 @@ def time_argument(invocation: Invocation, option: str) -> int:
     text = (invocation.argument(option) or "").strip()
     if not text:
         return 0
-    ago = re.fullmatch(r"([0-9]{1,6}) ?([smhd])", text.casefold())
-    if ago:
-        return time.time_ns() // 1_000_000 - int(ago[1]) * _UNIT_MS[ago[2]]
+    if units.is_duration(text) and not text.startswith("-"):
+        return time.time_ns() // 1_000_000 - units.parse(text, "ms")
     try:
         if re.match(r"[0-9]{1,2}:", text):  # A time of day means its most recent occurrence.
             today = datetime.fromisoformat(f"{datetime.now(UTC):%Y-%m-%d} {'0' * (text[1] == ':')}{text}")
@@ -257,6 +257,12 @@ def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: d
         show(event)
     for event in session.client.follow(cursor, only=only):
         show(event)
+
+
+def amount_argument(invocation: Invocation, option: str, unit: str, default: int) -> int:
+    """Parse an option's argument as a duration or a size, and return it in ``unit``."""
+    argument = invocation.argument(option)
+    return default if argument is None else amount_of(option, argument, unit)
 
 
 def number_argument(invocation: Invocation, option: str, default: int) -> int:

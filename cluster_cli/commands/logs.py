@@ -19,7 +19,7 @@ from clussvc.model.service_log.lines import LogLine, parse_log_lines
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
 from cluster_cli import documents, render
 from cluster_cli.commands import common, validate
-from cluster_cli.commands.insight import number_argument
+from cluster_cli.commands.insight import amount_argument, number_argument
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session
@@ -40,7 +40,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         return _set(invocation, session)
     action, local = invocation.action, invocation.has("localtime")
     minutes, now_ms = (
-        number_argument(invocation, "span", SHOWN_MINUTES if action.name == "list" else 0),
+        amount_argument(invocation, "span", "min", SHOWN_MINUTES if action.name == "list" else 0),
         time.time_ns() // 10**6,
     )
     nodes = [each["name"] for each in session.call("Node", "status", invocation.argument("node"))]
@@ -147,7 +147,7 @@ def _set(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(
             87, f"{min(unknown)!r} cannot be traced; use one of: {', '.join(COMPONENTS)}, off.", "bad-argument"
         )
-    level, size = str(number_argument(invocation, "level", 3)), number_argument(invocation, "size", 8)
+    level, size = str(number_argument(invocation, "level", 3)), amount_argument(invocation, "size", "MiB", 8)
     if level not in LOG_LEVELS or not 1 <= size <= SIZE_MB_MAX:
         raise CommandFailed(87, f"/level must be 0 to 5, and /size 1 to {SIZE_MB_MAX} MB.", "bad-argument")
     values = {"Level": level, "Size": str(size), "Trace": ",".join(traced) or "off"}

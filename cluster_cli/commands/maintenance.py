@@ -5,20 +5,18 @@
 from __future__ import annotations
 
 import base64
-import re
 from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import write_atomically
 from clussvc.model.maintenance_mode import NOT_IN_MAINTENANCE
+from clussvc.model.user_input import units
 from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import CommandFailed, Session, amount_of
 
-UNIT_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
-_SPAN: Final = r"([0-9]{1,6}) ?(s(?:ec|econds?)?|m(?:in|inutes?)?|h(?:ours?)?|d(?:ays?)?) ?"
 NOT_FOUND: Final = 1168
 NOT_DELIVERED: Final = 31
 """ERROR_GEN_FAILURE."""
@@ -27,9 +25,9 @@ NOT_DELIVERED: Final = 31
 def hold(invocation: Invocation, session: Session) -> Screen:
     """Start or end maintenance mode for the command's object."""
     text = (invocation.argument("hold") or "1h").casefold()
-    if not re.fullmatch(f"off|0|(?:{_SPAN})+", text):
+    if text not in ("off", "0") and not units.is_duration(text):
         raise CommandFailed(87, f"/hold:{text} must be a duration such as 30m, 4h or 2d, or 'off'.", "bad-argument")
-    seconds = sum(int(count) * UNIT_S[unit[0]] for count, unit in re.findall(_SPAN, text))
+    seconds = 0 if text == "off" else amount_of("hold", text, "s")
     session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
     not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
     session.client.notes.clear()

@@ -8,7 +8,7 @@ from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation, Option
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
+from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session, amount_of
 
 _STEP_LABELS = {"terminate at last": "final terminate", "end of the monitor": "cleanup"}
 """Clearer labels for steps whose released names stay in the JSON output."""
@@ -62,9 +62,7 @@ def _test_resource(session: Session, name: str, action: Option) -> Screen:
 
 def _interval(invocation: Invocation, option: str) -> int | None:
     text = invocation.argument(option)
-    if text is not None and not text.isdecimal():
-        raise CommandFailed(87, f"/{option}:{text} is not a number of milliseconds.", "bad-argument")
-    return None if text is None else int(text)
+    return None if text is None else amount_of(option, text, "ms")
 
 
 def _list(session: Session, name: str | None) -> Screen:

@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, Final
 
 from cluster_cli import render
-from cluster_cli.commands.insight import number_argument
+from cluster_cli.commands.insight import amount_argument
 from cluster_cli.commands.moving import online_dependents
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Column, Screen, Table
@@ -32,7 +32,7 @@ REPORT: Final = Table(
 
 def run(invocation: Invocation, session: Session) -> Screen:
     """Run every step at least once, and repeat whole rounds until the time is up."""
-    seconds = number_argument(invocation, "seconds", 60 * number_argument(invocation, "minutes", 1))
+    seconds = amount_argument(invocation, "seconds", "s", 60 * amount_argument(invocation, "minutes", "min", 1))
     groups = [session.call("Group", "status", name)[0] for name in invocation.args]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
         raise CommandFailed(

@@ -13,9 +13,9 @@ from typing import Any, Final, Literal
 
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
+from clussvc.model.user_input import units
 from cluster_cli import templates
 from cluster_cli.session import Session
-from cluster_cli.verbs import units
 
 Control = Literal["text", "number", "flag", "choice", "list", "secret"]
 

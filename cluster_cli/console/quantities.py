@@ -5,16 +5,15 @@ Pages send values as they were typed. They are converted here, with the parser o
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import cached_property
 from typing import Any, Final
 
 from clussvc.model.properties import PROPERTIES, find_property
+from clussvc.model.user_input import units
 from cluster_cli.console.fields import Field, common_field, private_field
 from cluster_cli.session import CommandFailed, Session
-from cluster_cli.verbs import units
 
 _PRIVATE: Final = "Parameters/"
 _LOG_LEVELS: Final = tuple(enumerate(("critical", "error", "warning", "info", "debug")))
@@ -34,10 +33,9 @@ def word_of(given: object) -> str:
     if not isinstance(given, dict):
         return str(given)
     name, text = given["name"], str(given["text"]).strip()
-    quantity = units.Quantity(str(given["unit"]), str(given["unset"]))
-    if quantity.unit == "ms" and re.fullmatch("[1-9][0-9]{0,2}", text):
-        raise CommandFailed(87, f"{name}: {text} needs a unit; write {text}s or {text}ms.", "bad-property")
+    quantity = units.Quantity(str(given["unit"]), str(given["unset"]), usually_seconds=given["unit"] == "ms")
     try:
+        quantity.require_unit(text)
         return f"{name}={quantity.stored(text)}"
     except ValueError as error:
         raise CommandFailed(87, f"{name}: {error}.", "bad-property") from error

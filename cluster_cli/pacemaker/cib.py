@@ -8,6 +8,7 @@ from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
+from clussvc.model.user_input.pacemaker_durations import duration_ms
 from cluster_cli.pacemaker.tracking import TrackedElement, Values, tracked
 from cluster_cli.session import CommandFailed
 
@@ -15,14 +16,6 @@ INFINITY: Final = 1_000_000
 DEPTH_MAX: Final = 50
 COPIES_MAX: Final = 200_000
 """The number of elements that references may add."""
-_ISO_DURATION: Final = re.compile("p(?:#w)?(?:#d)?(?:t(?:#h)?(?:#m)?)?(?:#s)?".replace("#", "([0-9]{1,9})"))
-_ISO_UNITS_MS: Final = (604_800_000, 86_400_000, 3_600_000, 60_000, 1000)
-_UNITS_MS: Final = {
-    **dict.fromkeys(("", "s", "sec"), 1000),
-    **dict.fromkeys(("ms", "msec"), 1),
-    **dict.fromkeys(("m", "min"), 60_000),
-    **dict.fromkeys(("h", "hr"), 3_600_000),
-}
 
 
 class Cib:
@@ -123,15 +116,6 @@ def score_of(text: str) -> int | None:
 def add_scores(one: int, other: int) -> int:
     """Add two scores. -INFINITY overrides everything."""
     return -INFINITY if -INFINITY in (one, other) else max(1 - INFINITY, min(one + other, INFINITY))
-
-
-def duration_ms(text: str) -> int | None:
-    """Parse a duration such as 90, 2min or PT2M to milliseconds; None if it is invalid."""
-    text = text.strip().casefold()
-    if (found := _ISO_DURATION.fullmatch(text)) and any(found.groups()):
-        return sum(int(count) * unit for count, unit in zip(found.groups("0"), _ISO_UNITS_MS, strict=True))
-    found = re.fullmatch(r"([0-9]{1,10}) *([a-z]*)", text)
-    return int(found[1]) * _UNITS_MS[found[2]] if found is not None and found[2] in _UNITS_MS else None
 
 
 def time_ms(text: str) -> int:

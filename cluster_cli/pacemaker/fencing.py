@@ -13,7 +13,8 @@ from typing import Any, Final
 from xml.etree.ElementTree import Element
 
 from clussvc.model.security.secrets import is_secret_parameter, masked_value
-from cluster_cli.pacemaker.cib import Cib, duration_ms, is_true, score_of, time_ms
+from clussvc.model.user_input.pacemaker_durations import duration_ms
+from cluster_cli.pacemaker.cib import Cib, is_true, score_of, time_ms
 from cluster_cli.pacemaker.outside_values import without_outside_values
 from cluster_cli.pacemaker.plan import ImportPlan, Stonith
 

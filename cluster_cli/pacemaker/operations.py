@@ -6,7 +6,8 @@ from typing import Final
 from xml.etree.ElementTree import Element
 
 from clussvc.model.resources.ocf_agents import OCF_TYPE
-from cluster_cli.pacemaker.cib import Cib, duration_ms, flag, role_of
+from clussvc.model.user_input.pacemaker_durations import duration_ms
+from cluster_cli.pacemaker.cib import Cib, flag, role_of
 from cluster_cli.pacemaker.plan import ImportedResource, ImportPlan
 from cluster_cli.pacemaker.tracking import Values
 

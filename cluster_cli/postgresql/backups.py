@@ -10,13 +10,14 @@ from typing import Any, Final
 import click
 
 from clussvc.admin.client import CommandRefused
+from clussvc.model.user_input import units
 from cluster_cli.grammar.syntax import Assignment
 from cluster_cli.postgresql import repository
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.postgresql.repository import await_operation, location_of, no_backups, repository_options, time_text
 from cluster_cli.render import Screen, printable
 from cluster_cli.session import WaitState
-from cluster_cli.verbs import tables, terminal, units
+from cluster_cli.verbs import tables, terminal
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import GROUP, TEXT, Subject, Word, argument, flag, option
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from clussvc.model.user_input import units
 from cluster_cli.postgresql.data_exchange import STAGED, node_states, refuse_during_upgrade
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.render import Screen, printable
-from cluster_cli.verbs import terminal, units
+from cluster_cli.verbs import terminal
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import GROUP, NODE, TEXT, Subject, argument, option
 

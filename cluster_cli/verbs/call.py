@@ -13,12 +13,13 @@ import click
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
+from clussvc.model.user_input import units
 from cluster_cli import execution, render, secret_options, streams
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.grammar.syntax import Invocation, Option
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_CANCELLED, STATUS_PENDING, CommandFailed, Session, report_of_error
-from cluster_cli.verbs import errors, spelling, tables, terminal, units
+from cluster_cli.verbs import errors, spelling, tables, terminal
 from cluster_cli.verbs.errors import ExitCode
 
 DETAIL_TIMEOUT_S: Final = 1.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from cluster_cli.verbs import units
+from clussvc.model.user_input import units
 
 Data = Mapping[str, Any]
 

@@ -11,8 +11,9 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc.model.user_input import units
 from clussvc.model.user_input.text import width
-from cluster_cli.verbs import databases, spelling, tables, terminal, units
+from cluster_cli.verbs import databases, spelling, tables, terminal
 from cluster_cli.verbs.terminal import Paint, cell, shortened
 
 Data = Mapping[str, Any]

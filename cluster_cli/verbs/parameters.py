@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
 import click
 
+from clussvc.model.user_input import units
 from cluster_cli.grammar.syntax import Assignment, split_list
-from cluster_cli.verbs import units
 from cluster_cli.verbs.call import Call
 
 if TYPE_CHECKING:
@@ -53,20 +53,6 @@ class Amount(Word):
         return number
 
 
-class Time(Word):
-    """A point in time. An age with any unit is converted to the form that the operations take."""
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        try:
-            age_s = units.parse(value, "s")
-        except ValueError:
-            return super().convert(value, param, ctx)
-        if value.isdecimal() or age_s < 0:
-            return value
-        age = units.exact(age_s, "s")
-        return age.removesuffix("in")
-
-
 class Setting(Word):
     """``NAME=VALUE``. The value is literal, without the quotes and formats of cluster.exe except ``:security``."""
 
@@ -90,7 +76,7 @@ TEMPLATE: Final = Word("template")
 FILE: Final = Word("file")
 TEXT: Final = Word("text")
 PROPERTY: Final = Word("property")
-TIME: Final = Time("time")
+TIME: Final = Word("time")
 SETTING: Final = Setting("name=value")
 SECONDS: Final = Amount("duration", "s")
 

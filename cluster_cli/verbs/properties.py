@@ -10,11 +10,12 @@ from typing import Any, Final
 import click
 
 from clussvc.model.security.secrets import MASK
+from clussvc.model.user_input import units
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Assignment, Option
 from cluster_cli.render import Screen, printable
 from cluster_cli.session import CommandFailed
-from cluster_cli.verbs import tables, terminal, units
+from cluster_cli.verbs import tables, terminal
 from cluster_cli.verbs.call import Call, joined
 from cluster_cli.verbs.parameters import PROPERTY, SETTING, Subject, Word, argument, flag, option
 
@@ -246,32 +247,14 @@ def has_units(settings: Sequence[Assignment]) -> bool:
     return any(_WITH_UNIT.match(each.text) for each in settings)
 
 
-_USUALLY_SECONDS: Final = (
-    "restartperiod",
-    "pendingtimeout",
-    "retryperiodonfailure",
-    "timeout",
-    "looksalivepollinterval",
-    "isalivepollinterval",
-)
-"""Common properties in milliseconds for which a small number without a unit almost always means seconds."""
-
-
 def converted(settings: Sequence[Assignment], quantities: Mapping[str, units.Quantity]) -> tuple[Assignment, ...]:
-    """Convert the values with units to those that the service stores. Raises CommandFailed."""
+    """Convert the values with units, which a node of release 0.3.0 or older cannot do. Raises CommandFailed."""
     result = []
     for each in settings:
-        number = each.text.strip()
-        if (
-            quantities is units.COMMON
-            and each.name.casefold() in _USUALLY_SECONDS
-            and re.fullmatch("[1-9][0-9]{0,2}", number)
-        ):
-            raise CommandFailed(
-                87, f"{each.name}: {number} needs a unit; write {number}s or {number}ms.", "bad-property"
-            )
+        quantity = quantities.get(each.name.casefold(), units.PLAIN)
         try:
-            text = quantities.get(each.name.casefold(), units.PLAIN).stored(each.text)
+            quantity.require_unit(each.text)
+            text = quantity.stored(each.text)
         except ValueError as error:
             raise CommandFailed(87, f"{each.name}: {error}.", "bad-property") from error
         result.append(each if text == each.text else replace(each, text=text, parts=(text,)))

@@ -86,7 +86,6 @@ def with_commands(message: str) -> str:
 
 def with_commands_and_options(message: str) -> str:
     """Rewrite the simple commands, and the options that are not part of a whole cluster.exe command."""
-    message = re.sub(r"\bfor (\d+) seconds write \1(?:000)\b", r"for \1 seconds write \1s", message)
     if "/" not in message:
         return message
     message = message.replace("/secretfile:credential=FILE", "--credential-file FILE")

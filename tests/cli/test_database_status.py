@@ -122,7 +122,7 @@ def test_health_checks(config):
     unfit = LAGGING, {"in_recovery": 1, "streaming": 0}, LAGGING | {"delay_ms": 1}
     assert statuses("SQL/read-only", unfit) == statuses("SQL/read-only", ()) == [503] * 3
     assert statuses("SQL/read-only", view=ISOLATED) == [503] * 3
-    for query in ("lag=", "lag=-1", "lag=1m", "lag=1.5s", "lga=1", f"lag={'9' * 5_000}"):
+    for query in ("lag=", "lag=-1", "lag=1m", "lag=-1s", "lag=0.5ms", "lga=1", f"lag={'9' * 5_000}"):
         assert statuses(f"SQL/replica?{query}") == [400] * 3
     assert statuses("SQL/boss") == statuses("NONE/primary") == statuses("SQL%20Read/replica") == [404] * 3
 

@@ -104,6 +104,7 @@ notification set Mail=ops@example.com
 notification show
 notification unset Mail
 config export cluster.yaml
+config schema cluster.schema.json
 config set Description=changed
 config get Description
 config apply cluster.yaml

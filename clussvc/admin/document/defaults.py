@@ -52,6 +52,7 @@ def with_defaults(document: Plain, level: int) -> Plain:
     if meaning != "default":
         raise BadDocument(f"{OMITTED!r} must be 'default' or 'unchanged'")
     defaults = {kind: _defaults(kind, level) for kind in PROPERTIES}
+    defaults["group"][RESOURCES] = {}
 
     def completed(kind: str, entry: Plain) -> Plain:
         given = {name.casefold() for name in entry}

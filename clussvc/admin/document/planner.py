@@ -29,6 +29,7 @@ from clussvc.admin.document.layout import (
     checked,
 )
 from clussvc.admin.document.references import References, reference_changes, references_of, shared_references
+from clussvc.admin.list_values import as_declared
 from clussvc.admin.many import Change
 from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.admin.values import Assigned
@@ -395,14 +396,13 @@ class _Planner:
         info = find_type(self._config, item.type) if isinstance(item, Resource) else None
         present = {name.casefold(): value for name, value in item.private.items()}
         for name, value in entry.items():
-            one = _assigned(name, value, private=True)
+            one = _assigned(name, as_declared(info, name, value), private=True)
             if one is None:
                 if name.casefold() in present:
                     yield name, None
                 continue
-            private_changes = values.private_changes(
-                "", item.private, info, [one], [], marked_names(self._config, item)
-            )
+            marked, of_cluster = marked_names(self._config, item), isinstance(item, Config)
+            private_changes = values.private_changes("", item.private, info, [one], [], marked, of_cluster=of_cluster)
             if isinstance(private_changes, Report) or any(
                 present.get(key.casefold()) != each for key, each in private_changes.items()
             ):
@@ -440,7 +440,10 @@ def _differs(item: Any, name: str, one: Assigned | None) -> bool:
     if known is None:
         return True
     default = default_at_level(known, item.level) if isinstance(item, Config) else known.default
-    value = default if one is None else values.common_changes(item, [one], [])[name]
+    converted = {name: default} if one is None else values.common_changes(item, [one], [])
+    if isinstance(converted, Report):
+        return True
+    value = converted[name]
     if one is None and isinstance(item, TypeDeclaration):
         return True
     stored = convert(known, default if value is None else value)

@@ -13,13 +13,13 @@ from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
-from clussvc.admin.handlers.properties import private_changes_of, private_rows
+from clussvc.admin.handlers.properties import common_changes_of, private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
 from clussvc.admin.many import Change, DryRun, prepare
 from clussvc.admin.own_certificate import expiry_ms_of
 from clussvc.admin.roles import Role, find_role
-from clussvc.admin.values import Assigned, common_changes
+from clussvc.admin.values import Assigned
 from clussvc.admin.views import dto
 from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, recent_tolerance
@@ -195,7 +195,7 @@ class ClusterHandler(Handler):
     @change(Role.ADMINISTRATOR)
     def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
         """Set common properties. Those in ``reset`` return to their defaults."""
-        update = updates.SetClusterProperties(common=common_changes(self.config, assigned, reset), quicker=True)
+        update = updates.SetClusterProperties(common=common_changes_of(self.config, assigned, reset), quicker=True)
         _check(quorum_checks.profile_level_refusal(self.config, update.common))
         if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
             _check(quorum_checks.timing_refusal(self.access, preview.config.timing))

@@ -10,6 +10,8 @@ from typing import Any, Final, cast
 
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
 from clussvc.admin.document.defaults import with_defaults, without_defaults
+from clussvc.admin.document.desired_states import with_inherited_states
+from clussvc.admin.document.schema import schema_of
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.impact import consequences
 from clussvc.admin.many import Change, DryRun, WhatIfRun, prepare
@@ -63,6 +65,11 @@ class ConfigurationHandler(Handler):
         document = document_of(self.config)
         document = with_aliases(self.config, document) if aliases else document
         return document if defaults else without_defaults(document)
+
+    @query()
+    def schema(self) -> Plain:
+        """Return the JSON Schema of a document, with this cluster's resource types and functional level."""
+        return schema_of(self.config)
 
     @query()
     def suppose(self, changes: list[Change]) -> Plain:
@@ -208,7 +215,7 @@ class ConfigurationHandler(Handler):
             if cursor is None and restoring.IDENTIFIERS in document:
                 return self._changes_to_backup(document, prune=prune)
             if cursor is None:
-                document = with_defaults(document, self.config.level)
+                document = with_inherited_states(self.config, with_defaults(document, self.config.level), prune=prune)
                 changes = changes_to(self.config, document, prune=prune)
                 return changes, [*missing_secrets(self.config, document), *ignored_values(self.config, document)][:20]
             return self._changes_to_event(cursor)

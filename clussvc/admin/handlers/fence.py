@@ -10,9 +10,9 @@ from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
-from clussvc.admin.handlers.properties import common_rows, private_rows, raise_if_refused
+from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_rows, raise_if_refused
 from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, common_changes, private_changes
+from clussvc.admin.values import Assigned, private_changes
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.apply.fencing import delete_fence_device, set_fence_device_properties
@@ -89,7 +89,7 @@ class FenceHandler(Handler):
         target, name = self.node(node), self.new_name("fence device", name)
         owner = target.id
         blank = FenceDevice(id=FenceDeviceId(""), name=name, node=owner, agent=agent)
-        changes = common_changes(blank, common or [], [])
+        changes = common_changes_of(blank, common or [], [])
         parameters = raise_if_refused(private_changes(f"fence device {name!r}", {}, None, private or [], []))
         known = self.access.fence_agent(agent)
         parameters = raise_if_refused(
@@ -131,7 +131,7 @@ class FenceHandler(Handler):
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
         """Set common properties."""
         device = self.device(name)
-        changes = common_changes(device, assigned, reset)
+        changes = common_changes_of(device, assigned, reset)
         if _verifies(changes, device) and not device.verify:
             bad = fencing.check_verification(self.access.fence_agent(device.agent), device, verify=True)
             if bad is not None:

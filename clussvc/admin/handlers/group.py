@@ -15,9 +15,15 @@ from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.admin.checks.targets import recheck_unready
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
-from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows, without_instances
+from clussvc.admin.handlers.properties import (
+    common_changes_of,
+    common_rows,
+    private_changes_of,
+    private_rows,
+    without_instances,
+)
 from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, common_changes
+from clussvc.admin.values import Assigned
 from clussvc.admin.views import dto, instances
 from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, assess_with_history, health_keys
@@ -269,9 +275,9 @@ class GroupHandler(Handler):
         named = {each.casefold() for each in (*(one.name for one in assigned), *reset)}
         return updates.SetGroupProperties(
             group=group.id,
-            common=common_changes(group, assigned, reset),
+            common=common_changes_of(group, assigned, reset),
             instances=not named.isdisjoint(("grouptype", "maxinstances")),
-            expected_common=common_changes(group, expected or [], expected_default or []),
+            expected_common=common_changes_of(group, expected or [], expected_default or []),
         )
 
     @change(Role.ADMINISTRATOR)

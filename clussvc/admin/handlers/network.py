@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.admin.handlers.base import Handler, Refused, change, query
-from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows
+from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, common_changes
+from clussvc.admin.values import Assigned
 from clussvc.admin.views import networks
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update import updates
@@ -62,7 +62,7 @@ class NetworkHandler(Handler):
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
         """Set common properties, including the role."""
         network = self.network(name)
-        return updates.SetNetworkProperties(network=network.id, common=common_changes(network, assigned, reset))
+        return updates.SetNetworkProperties(network=network.id, common=common_changes_of(network, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

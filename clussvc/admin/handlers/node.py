@@ -8,9 +8,9 @@ from clussvc.admin import fencing
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
 from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.handlers.base import Handler, Refused, change, query
-from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows
+from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, common_changes
+from clussvc.admin.values import Assigned
 from clussvc.admin.views import dto
 from clussvc.admin.views.dto import Plain
 from clussvc.constraints.capacity import Usage
@@ -83,7 +83,7 @@ class NodeHandler(Handler):
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
         """Set common properties."""
         node = self.node(name)
-        return updates.SetNodeProperties(node=node.id, common=common_changes(node, assigned, reset))
+        return updates.SetNodeProperties(node=node.id, common=common_changes_of(node, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

@@ -6,13 +6,14 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from clussvc.admin.handlers.base import Refused
-from clussvc.admin.values import Assigned, private_changes
+from clussvc.admin.values import Assigned, common_changes, private_changes
 from clussvc.admin.views import dto
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update.secret_values import Holder, shown_private
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.properties import common_values, kind_of
 from clussvc.model.reports import Report
+from clussvc.model.resources.resource_type import TypeDeclaration
 
 _Thing = TypeVar("_Thing", Group, Resource)
 
@@ -45,7 +46,17 @@ def private_changes_of(
     """Convert assignments to private property changes. Raises Refused."""
     marked = [] if isinstance(owner, Network) else [each.casefold() for each in owner.secret_properties]
     label = f"{kind_of(owner)} {owner.name!r}"
-    return raise_if_refused(private_changes(label, owner.private, None, assigned, reset, marked))
+    of_cluster = isinstance(owner, Config)
+    return raise_if_refused(private_changes(label, owner.private, None, assigned, reset, marked, of_cluster=of_cluster))
+
+
+def common_changes_of(
+    owner: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
+    assigned: list[Assigned],
+    reset: list[str],
+) -> dict[str, Any]:
+    """Convert assignments to common property changes. Raises Refused."""
+    return raise_if_refused(common_changes(owner, assigned, reset))
 
 
 def raise_if_refused(changes: dict[str, Any] | Report) -> dict[str, Any]:

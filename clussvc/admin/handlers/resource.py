@@ -20,10 +20,16 @@ from clussvc.admin.checks.promotion import (
     with_best_placement,
 )
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
-from clussvc.admin.handlers.properties import common_rows, private_rows, raise_if_refused, without_instances
+from clussvc.admin.handlers.properties import (
+    common_changes_of,
+    common_rows,
+    private_rows,
+    raise_if_refused,
+    without_instances,
+)
 from clussvc.admin.list_values import comma_notes
 from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, common_changes, private_changes
+from clussvc.admin.values import Assigned, private_changes
 from clussvc.admin.views import dto, instances
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update import updates
@@ -102,7 +108,7 @@ class ResourceHandler(Handler):
         info, name = self.type_info(type), self.new_name("resource", name)
         group_id = self.group(group).id
         blank = Resource(id=ResourceId(""), name=name, type=info.name, group=group_id)
-        common_values_ = common_changes(blank, common or [], [])
+        common_values_ = common_changes_of(blank, common or [], [])
         private_values = raise_if_refused(private_changes(f"resource {name!r}", {}, info, private or [], []))
         self.notes += comma_notes(info, private or [])
 
@@ -254,7 +260,7 @@ class ResourceHandler(Handler):
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
         """Set common properties."""
         resource = self.resource(name)
-        return updates.SetResourceProperties(resource=resource.id, common=common_changes(resource, assigned, reset))
+        return updates.SetResourceProperties(resource=resource.id, common=common_changes_of(resource, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def set_private(

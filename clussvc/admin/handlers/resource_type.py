@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.admin.handlers.base import Handler, Refused, change, query
-from clussvc.admin.handlers.properties import private_rows, raise_if_refused
+from clussvc.admin.handlers.properties import common_changes_of, private_rows, raise_if_refused
 from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, common_changes, private_changes
+from clussvc.admin.values import Assigned, private_changes
 from clussvc.admin.views import dto
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update import updates
@@ -92,7 +92,7 @@ class ResourceTypeHandler(Handler):
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
         """Set common properties. They apply to resources that do not override them."""
         info = self.type_info(name)
-        return updates.SetTypeProperties(type=info.name, common=common_changes(info, assigned, reset))
+        return updates.SetTypeProperties(type=info.name, common=common_changes_of(info, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

@@ -198,6 +198,9 @@ CLUSTER = ObjectSpec(
             read_only=True,
         ),
         modifier("nodefaults", "", "With /export: omit the values that equal their defaults.").of("export"),
+        modifier("schema", "", "With /export: write the JSON Schema of such a file, for editors.").of(
+            "export", excludes=("nodefaults",)
+        ),
         OptionSpec(
             name="apply",
             argument=Argument.REQUIRED,

@@ -6,8 +6,9 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from clussvc.model.aliases import display_name
+from clussvc.model.user_input import units
 from cluster_cli.render import Screen
-from cluster_cli.verbs import listing, tables, terminal, units
+from cluster_cli.verbs import listing, tables, terminal
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import TEMPLATE, TYPE, Subject, argument, flag
 

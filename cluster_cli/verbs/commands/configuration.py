@@ -13,7 +13,7 @@ from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import properties, spelling
 from cluster_cli.verbs.call import Call, joined
-from cluster_cli.verbs.parameters import FILE, GROUP, NODE, Subject, Time, Word, argument, flag, option
+from cluster_cli.verbs.parameters import FILE, GROUP, NODE, Subject, Word, argument, flag, option
 
 config: Final = Subject("config", "Configure the cluster; export, apply, undo and back up.")
 
@@ -31,6 +31,13 @@ properties.add_commands(config, "cluster", None)
 def export(call: Call, file: str | None, no_defaults: bool) -> Screen:
     """Write the configuration as YAML, without secrets."""
     return call.run("cluster", export=file or True, nodefaults=no_defaults)
+
+
+@config.query("schema")
+@argument("file", FILE, required=False)
+def schema(call: Call, file: str | None) -> Screen:
+    """Write the JSON Schema of the configuration, for editors."""
+    return call.run("cluster", export=file or True, schema=True)
 
 
 @config.change("apply")
@@ -89,7 +96,7 @@ def undo(call: Call, event: str) -> Screen:
 
 
 @config.change("rollback")
-@argument("when", Time("event|time"))
+@argument("when", Word("event|time"))
 def rollback(call: Call, when: str) -> Screen:
     """Undo all changes since an event or a time.
 

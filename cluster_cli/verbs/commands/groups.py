@@ -8,9 +8,10 @@ from typing import Final
 
 import click
 
+from clussvc.model.user_input import units
 from cluster_cli.grammar.syntax import Assignment, Option
 from cluster_cli.render import Screen, printable
-from cluster_cli.verbs import listing, properties, terminal, units
+from cluster_cli.verbs import listing, properties, terminal
 from cluster_cli.verbs.call import Call, joined
 from cluster_cli.verbs.parameters import (
     GROUP,

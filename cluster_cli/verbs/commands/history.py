@@ -8,9 +8,9 @@ from typing import Any, Final
 
 import click
 
+from clussvc.model.user_input import units
 from cluster_cli import render
 from cluster_cli.render import Screen
-from cluster_cli.verbs import units
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import FILE, GROUP, NODE, TIME, Amount, Subject, Word, argument, flag, option
 

@@ -8,8 +8,8 @@ from typing import Final
 
 import click
 
+from clussvc.model.user_input import units
 from cluster_cli.render import Screen
-from cluster_cli.verbs import units
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import FILE, Amount, Subject, Word, argument, option
 

@@ -77,7 +77,7 @@ def test_setting_the_current_value_is_no_change_and_does_not_block_an_undo(web, 
 def test_a_doubtful_property_is_reported_by_the_command_and_by_its_preview(web, new, old):
     for setting, option, refusal, note in (
         ("ScriptFilePth=/x", "/priv", "did you mean 'ScriptFilepath'", "you may mean ScriptFilepath"),
-        ("IsAlivePollInterval=10", "/prop", "write 10s or 10ms", "for 10 seconds write 10000"),
+        ("IsAlivePollInterval=10", "/prop", "write 10s or 10ms", "for 10 seconds write 10s"),
     ):
         refused, noted = web(f"resource set APP {setting} {new}"), web(f"res APP {option} {setting} {old}")
         assert (2, True) == (refused.exit_code, refusal in refused.stderr), refused.output

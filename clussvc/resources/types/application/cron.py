@@ -11,6 +11,8 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
+from clussvc.model.user_input import units
+
 WEEKDAYS: Final = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
 MONTHS: Final = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 NICKNAMES: Final = {
@@ -22,7 +24,6 @@ NICKNAMES: Final = {
     "@yearly": "0 0 1 1 *",
     "@annually": "0 0 1 1 *",
 }
-SECONDS: Final = {"s": 1, "m": 60, "min": 60, "h": 3_600, "d": 86_400}
 ORIGIN: Final = datetime(2000, 1, 1, tzinfo=UTC)
 """The origin of intervals, the same on every node."""
 
@@ -42,10 +43,10 @@ class CronSchedule:
         text = text.strip().lower()
         fields = NICKNAMES.get(text, text).split()
         self._triggers: list[Any] = []
+        # The schedule is stored as typed, so it must have a form that the nodes of every release can read.
         if every := re.fullmatch(r"every +([1-9]\d{0,4}) *(s|m|min|h|d)", text):
-            self._triggers.append(
-                IntervalTrigger(seconds=int(every[1]) * SECONDS[every[2]], start_date=ORIGIN, timezone=UTC)
-            )
+            interval_s = units.parse(every[1] + every[2], "s")
+            self._triggers.append(IntervalTrigger(seconds=interval_s, start_date=ORIGIN, timezone=UTC))
         elif len(fields) == 5:
             minute, hour, day, month, weekday = fields
             months = re.sub("|".join(MONTHS), lambda name: str(MONTHS.index(name[0]) + 1), month)

@@ -14,12 +14,12 @@ from xml.etree import ElementTree
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.user_input import pacemaker_durations
 
 PARAMETERS_MAX: Final = 500
 TIMEOUT_MS: Final = 20_000
 """Pacemaker's default for an action that declares no timeout."""
 TIMEOUT_MS_MAX: Final = 3_600_000
-_UNITS: Final = {"": 1000, "s": 1000, "sec": 1000, "ms": 1, "msec": 1, "m": 60_000, "min": 60_000, "h": 3_600_000}
 _TRUE_OR_FALSE: Final = frozenset({"true", "false", "yes", "no", "on", "off", "1", "0", "y", "n"})
 
 
@@ -124,8 +124,5 @@ def _is_depth(text: str) -> bool:
 
 
 def duration_ms(text: str) -> int:
-    """Parse a duration such as ``5s``. Returns 0 if it is invalid."""
-    found = re.fullmatch(r"(\d{1,9}) *([a-z]*)", text.strip().casefold())
-    if found is None or found[2] not in _UNITS:
-        return 0
-    return min(int(found[1]) * _UNITS[found[2]], TIMEOUT_MS_MAX)
+    """Parse an agent's duration, up to TIMEOUT_MS_MAX. Returns 0 if it is invalid."""
+    return min(pacemaker_durations.duration_ms(text) or 0, TIMEOUT_MS_MAX)

@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.model.properties import PROPERTIES
+from clussvc.model.user_input import pacemaker_durations, units
 from clussvc.resources.types.catalogue import built_in_declarations
-from cluster_cli.verbs import properties, spelling, units
 
 
 @pytest.mark.parametrize(
@@ -51,11 +51,6 @@ def test_units_of_common_properties_match_the_fields_that_store_them():
         assert quantity.unset or known.default != units.DWORD_MAX, known.name
 
 
-def test_the_writable_properties_match_their_definitions():
-    for kind, names in properties.WRITABLE.items():
-        assert {each.name for each in PROPERTIES[kind] if not each.read_only} == set(names.split())
-
-
 def test_built_in_types_declare_the_units_of_their_durations_and_sizes():
     found = {
         each.name: units.declared(each.name, each.kind, each.doc).unit
@@ -70,27 +65,8 @@ def test_built_in_types_declare_the_units_of_their_durations_and_sizes():
 
 
 @pytest.mark.parametrize(
-    ("old", "new"),
-    [
-        ("If not, add /yes.", "If not, add --force."),
-        ("Continue with /after:7.", "Continue with --after=7."),
-        ('Then run: cluster group "My Web" /online', 'Then run: cluster group start "My Web"'),
-        ("Run cluster node N1 /resume. Or add /wait.", "Run cluster node resume N1. Or add --wait."),
-        ("Run cluster group G /moveto:n-1.lan.", "Run cluster group move G n-1.lan."),
-        ("Run cluster group G /moveto:n-1.lan /wait", None),
-        ("See cluster res 'A B' /priv", "See cluster resource get 'A B'"),
-        ("Set 'cluster res \"A\" /priv NAME=VALUE'.", "Set 'cluster resource set \"A\" NAME=VALUE'."),
-        ("Run cluster res A /priv Key=x /secret:Key", None),
-        ("See cluster events '/object:A B'", "See cluster events list --object 'A B'"),
-        ('Add one with cluster res "A" /adddep:NAME', 'Add one with cluster resource add-dependency "A" NAME'),
-        ("Undo: cluster /undo:7001", "Undo: cluster config undo 7001"),
-        ("Run cluster node N1 /pause /drain /wait", "Run cluster node drain N1 --wait"),
-        ("Run cluster /quorum /renewlog", None),
-        ("It is in milliseconds; for 15 seconds write 15000.", "It is in milliseconds; for 15 seconds write 15s."),
-        ("Run cluster group G /online /node:N1", None),
-        ("Run cluster /restore:7 /yes", None),
-        ("/node/data and /srv/force are missing.", None),
-    ],
+    ("text", "expected_ms"),
+    [("90", 90_000), (" 1HR", 3_600_000), ("2 min", 120_000), ("P1WT2M", 604_920_000), ("1h30min", None), ("P", None)],
 )
-def test_messages_recommend_the_linux_style(old, new):
-    assert (new or old) == spelling.with_commands_and_options(old)
+def test_pacemakers_notation(text, expected_ms):
+    assert expected_ms == pacemaker_durations.duration_ms(text)

@@ -1,4 +1,7 @@
-"""Durations and sizes with units, in both directions. What is printed can be typed again."""
+"""The parser and the formatter of durations and sizes, for every front end. What is printed can be typed again.
+
+Values are converted before they are proposed, because what ``apply`` accepts is frozen.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ _SPELLINGS: Final = {
     "ms": "ms msec millisecond milliseconds",
     "s": "s sec second seconds",
     "min": "m min minute minutes",
-    "h": "h hour hours",
+    "h": "h hr hour hours",
     "d": "d day days",
     "B": "b byte bytes",
     **{unit: f"{unit[0]} {unit[0]}B {unit}" for unit in _SIZE if unit != "B"},
@@ -30,7 +33,7 @@ def parse(text: str, unit: str) -> int:
     factors = _TIME if unit in _TIME else _SIZE
     spelled = {word.casefold(): factor for name, factor in factors.items() for word in _SPELLINGS[name].split()}
     folded = text.strip().casefold()
-    if re.fullmatch(r"-?[0-9]{1,15}", folded):
+    if re.fullmatch(r"-?[0-9]{1,18}", folded):
         return int(folded)
     parts = re.findall(_PART, folded) if re.fullmatch(f"-?(?:{_PART})+", folded) else []
     if not parts or any(word not in spelled for _, _, word in parts):
@@ -41,6 +44,30 @@ def parse(text: str, unit: str) -> int:
     if rest:
         raise ValueError(f"{text[:40]!r} is not a multiple of 1{unit}")
     return -number if folded.startswith("-") else number
+
+
+def pattern(unit: str) -> str:
+    """Return a regular expression for the usual spellings of the texts that :func:`parse` converts to that unit."""
+    words = (word for name in (_TIME if unit in _TIME else _SIZE) for word in _SPELLINGS[name].split())
+    return rf"-?([0-9]+(\.[0-9]+)? ?({'|'.join(words)}) ?)+"
+
+
+def is_duration(text: str) -> bool:
+    """Return whether a text is a duration with a unit."""
+    return _has_unit(text, "ms")
+
+
+def is_size(text: str) -> bool:
+    """Return whether a text is a size with a unit."""
+    return _has_unit(text, "B")
+
+
+def _has_unit(text: str, unit: str) -> bool:
+    try:
+        parse(text, unit)
+    except ValueError:
+        return False
+    return text.strip()[-1].isalpha()
 
 
 def exact(number: int, unit: str) -> str:
@@ -68,6 +95,8 @@ class Quantity(NamedTuple):
     unset: str = ""
     """The word for the value that cluster.exe shows as 4294967295."""
     signed: bool = False
+    usually_seconds: bool = False
+    """It is stored in milliseconds, but a small number without a unit almost always means seconds."""
 
     def shown(self, value: object) -> str:
         """Format a stored value."""
@@ -79,6 +108,12 @@ class Quantity(NamedTuple):
         if number == DWORD_MAX:
             return self.unset or "-1"
         return exact(number, self.unit) if self.unit else str(number)
+
+    def require_unit(self, text: str) -> None:
+        """Raise ValueError for a number without a unit that probably means seconds."""
+        number = text.strip()
+        if self.usually_seconds and re.fullmatch("[1-9][0-9]{0,2}", number):
+            raise ValueError(f"{number} needs a unit; write {number}s or {number}ms")
 
     def stored(self, text: str) -> str:
         """Convert a typed value. Raises ValueError. Hexadecimal numbers and ``auto`` are left to the service."""
@@ -94,9 +129,10 @@ PLAIN: Final = Quantity()
 COMMON: Final[Mapping[str, Quantity]] = {
     name.casefold(): quantity
     for names, quantity in (
-        ("MinimumLease MaximumLease RestartPeriod PendingTimeout Timeout", Quantity("ms")),
-        ("LooksAlivePollInterval IsAlivePollInterval", Quantity("ms", "default")),
-        ("RetryPeriodOnFailure", Quantity("ms", "backoff")),
+        ("MinimumLease MaximumLease", Quantity("ms")),
+        ("RestartPeriod PendingTimeout Timeout", Quantity("ms", usually_seconds=True)),
+        ("LooksAlivePollInterval IsAlivePollInterval", Quantity("ms", "default", usually_seconds=True)),
+        ("RetryPeriodOnFailure", Quantity("ms", "backoff", usually_seconds=True)),
         ("TimingQuietPeriod QuarantinePeriod QuarantineDuration", Quantity("s")),
         ("FailbackDelay FailoverDelay SuspendTimeout FencingDelay FencingTieDelay", Quantity("s")),
         ("UtcOffsetMinutes", Quantity("min", signed=True)),

@@ -1,0 +1,117 @@
+"""The JSON Schema of a document, with which editors complete names and flag mistakes.
+
+It is generated from the property tables and the types' declarations. ``apply`` remains the authority: it ignores case
+in names, and checks much that a schema cannot express.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.admin.document import layout
+from clussvc.admin.document.defaults import OMITTED
+from clussvc.admin.document.layout import Plain
+from clussvc.admin.values import DESIRED_STATES, FLAGS
+from clussvc.codec import to_plain
+from clussvc.global_update import object_values
+from clussvc.model.aliases import aliases_of
+from clussvc.model.config import Config
+from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
+from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.user_input import units
+from clussvc.model.user_input.known_settings import SETTINGS
+from clussvc.resources.known_types import find_type, type_names
+
+_SCALARS: Final = ["string", "number", "boolean", "null"]
+"""An editor reads ``1.10`` as a number and ``no`` as a boolean, whereas the cluster reads both as text."""
+_TEXT: Final = {"type": _SCALARS}
+_LIST: Final = {"type": [*_SCALARS, "array"], "items": _TEXT}
+_NUMBER: Final = r"-?[0-9]+|0[xX][0-9a-fA-F]+"
+
+
+def schema_of(config: Config) -> Plain:
+    """Return the schema for the resource types and the functional level of a cluster."""
+    types = list(filter(None, (find_type(config, name) for name in type_names(config))))
+    type_choices = [name for info in types for name in _names(info)]
+
+    def entry(kind: str, keywords: Plain) -> Plain:
+        known = (definition for definition in PROPERTIES[kind] if definition.level <= config.level)
+        common = {definition.name: _common(definition) for definition in known if not definition.read_only}
+        parameters = _mapping(dict.fromkeys(SETTINGS.get(kind, ()), _LIST), others=_LIST)
+        return _mapping(common | {layout.PARAMETERS: parameters, layout.LEFT_OUT: _LIST} | keywords)
+
+    lists = (object_values.DEPENDENCIES, object_values.POSSIBLE_OWNERS, object_values.FILES, object_values.KEYS)
+    links = dict.fromkeys(lists, _LIST) | {object_values.ALTERNATIVES: _TEXT}
+    resource = entry("resource", {layout.TYPE: {"enum": type_choices}, **links})
+    resource["allOf"] = [_parameters_of(info) for info in types]
+    group = entry("group", {object_values.PREFERRED_OWNERS: _LIST, layout.RESOURCES: _mapping({}, others=resource)})
+    sections = {
+        OMITTED: {"enum": ["default", "unchanged"], "description": "What a value means that an object lacks."},
+        layout.CLUSTER: entry("cluster", {}),
+        "networks": _mapping({}, others=entry("network", {})),
+        "nodes": _mapping({}, others=entry("node", {layout.ATTRIBUTES: _mapping({}, others=_TEXT)})),
+        "resource types": _mapping({}, others=entry("resourcetype", {})),
+        "groups": _mapping({}, others=group),
+        "fence devices": _mapping({}, others=entry("fence", {object_values.NODE: _TEXT, layout.AGENT: _TEXT})),
+    }
+    return {
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "title": "clussvc configuration",
+        **_mapping(sections),
+        "patternProperties": {"^x-": {"description": "Ignored. It may hold anchors."}},
+    }
+
+
+def _mapping(known: Plain, *, others: Plain | bool = False) -> Plain:
+    return {"type": ["object", "null"], "properties": known, "additionalProperties": others}
+
+
+def _names(info: TypeDeclaration) -> list[str]:
+    return [*aliases_of(info.name), info.name]
+
+
+def _parameters_of(info: TypeDeclaration) -> Plain:
+    """Return the rule that gives a resource of this type its private properties."""
+    declared = {known.name: _private(known) for known in info.private}
+    has_type = {"properties": {layout.TYPE: {"enum": _names(info)}}, "required": [layout.TYPE]}
+    return {"if": has_type, "then": {"properties": {layout.PARAMETERS: _mapping(declared, others=info.extensible)}}}
+
+
+def _common(definition: PropertyDef) -> Plain:
+    quantity = units.COMMON.get(definition.name.casefold(), units.PLAIN)
+    value: Plain
+    if definition.form == "flag":
+        value = _flag(*(DESIRED_STATES if definition.name == layout.WISH else ()))
+    elif definition.choices:
+        value = {"enum": [*definition.choices, None]}
+    elif definition.name.casefold() in layout.AMOUNTS:
+        value = {"anyOf": [_LIST, _mapping({}, others=_TEXT)]}
+    elif definition.kind == "D":
+        value = _number(quantity)
+    else:
+        value = _LIST if definition.kind == "M" else _TEXT
+    return value | _annotations(definition.doc, definition.default, quantity)
+
+
+def _private(known: PropertyInfo) -> Plain:
+    quantity = units.declared(known.name, known.kind, known.doc)
+    value: Plain = _LIST
+    if known.kind == "D":
+        value = _flag() if known.maximum == 1 else _number(quantity)
+    return value | _annotations(known.doc, known.default, quantity)
+
+
+def _flag(*words: str) -> Plain:
+    return {"enum": [*words, True, False, 0, 1, "0", "1", *FLAGS, None]}
+
+
+def _number(quantity: units.Quantity) -> Plain:
+    forms = filter(None, (_NUMBER, quantity.unset, quantity.unit and units.pattern(quantity.unit)))
+    return {"type": ["integer", "string", "null"], "pattern": f"^({'|'.join(forms)})$"}
+
+
+def _annotations(doc: str, default: object, quantity: units.Quantity) -> Plain:
+    if quantity != units.PLAIN and isinstance(default, int):
+        default = quantity.shown(default)
+    annotations = {"description": doc, "default": -1 if default == DWORD_MAX else to_plain(default)}
+    return {keyword: value for keyword, value in annotations.items() if value not in (None, "", [])}

@@ -1,0 +1,243 @@
+"""A value means the same in both syntaxes, in a YAML file, in the console and through Pyro5."""
+
+import json
+
+import jsonschema
+import pytest
+import yaml
+
+from clussvc.admin.client import connect
+from clussvc.model.user_input import units
+from clussvc.resources.types.catalogue import built_in_declarations
+from cluster_cli.console import fields, quantities
+from tests.cli.configuration.linux_style import linux_style
+from tests.cli.configuration.test_restore import cluster
+
+__all__ = ["cluster"]
+
+APPLICATION = "Type: Generic Application, Parameters: {CommandLine: /bin/true}"
+CHECK = 'res CHECK /create /group:WEB /type:"Health Check" /priv Kind=command Target=/bin/true'
+
+
+def apply(cluster, text, *options, status=0):
+    return linux_style(cluster, f"config apply {cluster.file(text)} {' '.join(options)}", status)
+
+
+def by_cluster_exe(cluster, name, text, private):
+    cluster(f"res CHECK {'/priv' if private else '/prop'} {name}={text}")
+
+
+def by_linux_style(cluster, name, text, private):
+    linux_style(cluster, f"resource set CHECK {name}={text}")
+
+
+def by_yaml(cluster, name, text, private):
+    entry = f"Parameters: {{{name}: {text}}}" if private else f"{name}: {text}"
+    apply(cluster, f"groups: {{WEB: {{Resources: {{CHECK: {{{entry}}}}}}}}}")
+
+
+def by_pyro5(cluster, name, text, private):
+    with connect(socket_path=cluster.socket) as client:
+        assigned = [{"name": name, "text": text, "parts": [text], "format": None}]
+        client.change("Resource", "set_private" if private else "set_properties", "CHECK", assigned, [])
+
+
+def by_console(cluster, name, text, private):
+    with connect(socket_path=cluster.socket) as client:
+        described = fields.describe(client, *(("type", "Health Check") if private else ("resource",)))
+    (field,) = (field for field in described if field["name"] == name)
+    word = quantities.word_of({"name": name, "text": text, "unit": field["unit"], "unset": field["unset"]})
+    cluster(f"res CHECK {'/priv' if private else '/prop'} {word}")
+
+
+@pytest.mark.parametrize("enter", [by_cluster_exe, by_linux_style, by_yaml, by_pyro5, by_console])
+def test_every_front_end_stores_the_same(cluster, enter):
+    cluster(CHECK, "res CHECK /prop IsAlivePollInterval=9000")
+    common = {"PendingTimeout": "1.5min", "RestartPeriod": "1h30min", "IsAlivePollInterval": "default", "Enabled": "no"}
+    private = {"Interval": "5s", "Timeout": "0x800", "Invert": "yes"}
+
+    for name, text in (common | private).items():
+        enter(cluster, name, text, name in private)
+
+    check = cluster.resource("CHECK")
+    assert (90_000, 5_400_000) == (check.pending_timeout_ms, check.restart_period_ms)
+    assert (None, False) == (check.is_alive_poll_interval_ms, check.enabled)
+    assert {"Interval": 5_000, "Timeout": 2_048, "Invert": 1}.items() <= check.private.items()
+
+
+def test_settings_of_the_cluster_and_a_group_take_units(cluster):
+    text = "cluster: {TimingProfile: 3sec, Parameters: {ClusterLogSize: 1GiB}}\ngroups: {WEB: {FailoverPeriod: 1d}}"
+
+    apply(cluster, text)
+
+    config = cluster.access.config()
+    assert ("3000ms", "1024") == (config.timing.setting, str(config.private["ClusterLogSize"]))
+    assert 24 == cluster.group("WEB").failover_period_h
+    cluster(f"/apply:{cluster.file(text)} /yes", status=3)
+
+
+@pytest.mark.parametrize(
+    ("assignment", "problem"),
+    [
+        ("/prop PendingTimeout=5GiB", "'5GiB' is not a duration"),
+        ("/prop PendingTimeout=0.5ms", "not a multiple of 1ms"),
+        ("/priv Interval=5lightyears", "is not a duration"),
+        ("/priv Fall=5s", "must be a number"),
+    ],
+)
+def test_a_wrong_unit_is_refused(cluster, assignment, problem):
+    cluster(CHECK)
+
+    assert problem in cluster(f"res CHECK {assignment}", status=87)
+
+
+@pytest.mark.parametrize(
+    "line", ["/hold:1.5h", "group WEB /online /wait:1min", "events /since:1.5h", "/addnodes:NODE4 /validfor:1d"]
+)
+def test_options_of_cluster_exe_take_units(cluster, line):
+    cluster(line)
+
+
+@pytest.mark.parametrize("name", ["PendingTimeout", "RetryPeriodOnFailure"])
+def test_a_bare_number_keeps_its_meaning_with_a_warning_if_it_is_implausible(cluster, name):
+    output = apply(cluster, f"groups: {{WEB: {{Resources: {{APP: {{{name}: 300}}}}}}}}")
+
+    assert "for 300 seconds write 300s" in output
+    assert "300ms" == linux_style(cluster, f"resource get APP {name}").strip()
+
+
+def test_an_implausible_timeout_of_a_type_gets_the_warning_too(cluster):
+    agent = "Type: OCF Agent, Parameters: {Agent: 'ocf:heartbeat:Dummy', StartTimeout: 120, StopTimeout: 2min}"
+
+    output = apply(cluster, f"groups: {{WEB: {{Resources: {{D: {{{agent}}}}}}}}}")
+
+    assert ["StartTimeout"] == [name for name in ("StartTimeout", "StopTimeout") if f"Property {name} " in output]
+
+
+def test_a_list_for_a_command_line_gives_the_arguments(cluster):
+    text = "groups: {WEB: {Resources: {APP: {Parameters: {CommandLine: [/bin/sh, -c, 'echo a, b', 77]}}}}}"
+
+    apply(cluster, text)
+
+    assert "/bin/sh -c 'echo a, b' 77" == cluster.resource("APP").private["CommandLine"]
+    cluster(f"/apply:{cluster.file(text)} /yes", status=3)
+
+
+def test_a_line_for_a_list_is_split_unless_its_items_may_contain_commas(cluster):
+    name = (
+        "N: {Type: Network Name, Parameters: {Name: web, DnsSuffix: example.com, DnsServers: '192.0.2.1, 192.0.2.2'}}"
+    )
+    container = "C: {Type: Container, Parameters: {Image: web, Environment: 'OPTIONS=-Da=1,b=2'}}"
+    disk = "D: {Type: Physical Disk, Parameters: {MountOptions: [noatime, nodev]}}"
+
+    apply(cluster, f"groups: {{WEB: {{Resources: {{{name}, {container}, {disk}}}}}}}")
+
+    assert ("192.0.2.1", "192.0.2.2") == cluster.resource("N").private["DnsServers"]
+    assert ("OPTIONS=-Da=1,b=2",) == cluster.resource("C").private["Environment"]
+    assert "noatime,nodev" == cluster.resource("D").private["MountOptions"]
+
+
+def test_merge_keys_fill_in_what_an_entry_lacks(cluster):
+    apply(
+        cluster,
+        f"""
+x-application: &application {{{APPLICATION}, RestartThreshold: 1, Description: first}}
+x-patient: &patient {{PendingTimeout: 10min, Description: second}}
+groups:
+  WEB:
+    Resources:
+      A: {{<<: [*application, *patient], restartthreshold: 7}}
+""",
+    )
+
+    merged = cluster.resource("A")
+    assert (7, "first", 600_000) == (merged.restart_threshold, merged.description, merged.pending_timeout_ms)
+
+
+def test_objects_in_a_list_are_refused_with_the_right_form(cluster):
+    assert "Resources: {APP: {Type" in apply(cluster, "groups: {WEB: {Resources: [{Name: y}]}}", status=1)
+
+
+def wanted(cluster):
+    return {resource.name for resource in cluster.access.config().resources.values() if resource.persistent_state}
+
+
+@pytest.mark.parametrize("state", ["1", "online", "true"])
+def test_resources_inherit_the_desired_state_of_their_group(cluster, state):
+    others = f"B: {{{APPLICATION}, PersistentState: offline}}, C: {{{APPLICATION}, Enabled: no}}"
+    text = f"groups: {{Y: {{PersistentState: {state}, Resources: {{A: {{{APPLICATION}}}, {others}}}}}}}"
+
+    apply(cluster, text)
+
+    assert {"A"} == wanted(cluster)
+    assert "Online" in cluster("res A")
+    cluster(f"/apply:{cluster.file(text)} /yes", status=3)
+
+
+def test_the_desired_state_alone_starts_and_stops_a_group(cluster):
+    apply(cluster, "groups: {WEB: {PersistentState: online}}")
+    assert {"APP"} == wanted(cluster)
+
+    apply(cluster, "groups: {WEB: {PersistentState: offline}}", "--force")
+    assert set() == wanted(cluster)
+
+
+@pytest.mark.parametrize("options", ["", "/nodefaults"])
+def test_an_export_does_not_start_resources_that_were_added_since(cluster, options):
+    cluster("group WEB /online", "group EMPTY /create", "group EMPTY /online")
+    exported = cluster(f"/export {options}")
+    for group in ("WEB", "EMPTY"):
+        cluster(f'res {group}2 /create /group:{group} /type:"Generic Application" /priv CommandLine=/bin/true')
+
+    cluster(f"/apply:{cluster.file(exported)} /yes", status=3)
+
+
+@pytest.fixture
+def validator(cluster):
+    schema = json.loads(linux_style(cluster, "config schema"))
+    assert schema == json.loads(cluster("/export /schema"))
+    jsonschema.Draft7Validator.check_schema(schema)
+    return jsonschema.Draft7Validator(schema)
+
+
+def test_the_schema_accepts_exports(cluster, validator):
+    cluster(CHECK, "res CHECK /adddep:APP", "group WEB /setowners:NODE1", "group WEB /prop Uses=slots=1")
+    cluster("fence BMC /create /node:NODE1 /agent:fence_ipmilan /priv ip=bmc.test password=secret")
+    cluster('restype "Generic Application" /prop IsAlivePollInterval=9000', "res APP /addcheckpoints:/etc/app.conf")
+    linux_style(cluster, "node set-attribute NODE1 rack=1")
+
+    for options in ("", "/nodefaults"):
+        validator.validate(yaml.safe_load(cluster(f"/export {options}")))
+
+
+def test_the_schema_accepts_the_defaults_of_every_type_with_and_without_units(validator):
+    for info in built_in_declarations():
+        defaults = {known.name: known.default for known in info.private}
+        plain = json.loads(json.dumps(defaults))
+        shown = {
+            known.name: units.declared(known.name, known.kind, known.doc).shown(known.default)
+            for known in info.private
+            if isinstance(known.default, int)
+        }
+        resources = {"A": {"Type": info.name, "Parameters": plain}, "B": {"Type": info.name, "Parameters": shown}}
+
+        validator.validate({"groups": {"G": {"Resources": resources}}, "x-anchors": [1]})
+
+
+@pytest.mark.parametrize(
+    "entry",
+    [
+        "Typ: Health Check",
+        "Type: Helth Check",
+        "PendingTimeout: 5GiB",
+        "PersistentState: running",
+        "Type: Health Check, Parameters: {Intervall: 5s}",
+        "Type: Health Check, Parameters: {Fall: 5s}",
+    ],
+)
+def test_the_schema_flags_what_apply_refuses(cluster, validator, entry):
+    text = f"groups: {{WEB: {{Resources: {{NEW: {{{entry}}}}}}}}}"
+    typed = text if "Typ" in entry else text.replace("NEW", "APP")
+
+    assert not validator.is_valid(yaml.safe_load(typed))
+    cluster(f"/apply:{cluster.file(typed)} /yes", status=214 if "Helth" in entry else 87)
