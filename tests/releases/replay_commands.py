@@ -6,7 +6,9 @@ The program runs in every release, with that release's own test helpers, so it u
 import contextlib
 import importlib
 import inspect
+import itertools
 import json
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -27,6 +29,25 @@ def key_paths(value, prefix):
             yield from key_paths(inner, prefix)
 
 
+def leaves(value, prefix):
+    """Yield the path and the value of each number, flag and single word in a JSON value. Sentences may change."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield from leaves(inner, f"{prefix}.{key}")
+    elif isinstance(value, list):
+        for inner in value:
+            yield from leaves(inner, prefix)
+    elif not (isinstance(value, str) and " " in value):
+        yield prefix, value
+
+
+def table_lines(output):
+    """Yield the header, the dashes and the rows of each cluster.exe table."""
+    for number, line in enumerate(output):
+        if number and re.fullmatch("-+( +-+)+", line):
+            yield from itertools.takewhile(bool, output[number - 1 :])
+
+
 def method_arguments():
     """Return the argument names of each Pyro5 method."""
     try:
@@ -42,10 +63,12 @@ def method_arguments():
 
 def main(scenarios):
     keys, exit_codes, call_once = set(), {}, ClusterClient.call_once
+    tables, values, types = set(), set(), set()
 
     def recording(self, object_, method, *args, **kwargs):
         answer = call_once(self, object_, method, *args, **kwargs)
         keys.update(key_paths(answer, f"{object_}.{method}"))
+        types.update(f"{path}: {type(leaf).__name__}" for path, leaf in leaves(answer, f"{object_}.{method}"))
         return answer
 
     ClusterClient.call_once = recording
@@ -60,11 +83,16 @@ def main(scenarios):
                     command, output = f"{path.stem} {len(exit_codes)}: {line[2:]}", []
                 elif line.startswith("=> "):
                     exit_codes[command] = int(line[3:])
+                    tables.update(f"{command} | {row}" for row in table_lines(output))
                     with contextlib.suppress(ValueError):
-                        keys.update(key_paths(json.loads("\n".join(output)), command))
+                        data = json.loads("\n".join(output))
+                        keys.update(key_paths(data, command))
+                        values.update(f"{path} = {leaf!r}" for path, leaf in leaves(data, f"{command} | "))
                 else:
                     output.append(line)
-    print(json.dumps({"keys": sorted(keys), "exit_codes": exit_codes, "arguments": method_arguments()}))
+    recorded = {"keys": keys, "tables": tables, "values": values, "types": types}
+    listed = {name: sorted(lines) for name, lines in recorded.items()}
+    print(json.dumps({**listed, "exit_codes": exit_codes, "arguments": method_arguments()}))
 
 
 if __name__ == "__main__":

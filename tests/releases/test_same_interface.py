@@ -1,9 +1,10 @@
-"""The commands in the test scenarios of earlier releases have the same exit codes and JSON keys with this one."""
+"""The commands in the test scenarios of earlier releases have the same exit codes, tables and JSON with this one."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -26,6 +27,12 @@ CORRECTED_SINCE_0_3_0 = {
     "cluster res R /addowner:NODE2": 0,
 }
 CORRECTED_EXIT_CODES = {"0.2.0": CORRECTED_SINCE_0_2_0 | CORRECTED_SINCE_0_3_0, "0.3.0": CORRECTED_SINCE_0_3_0}
+
+CHANGED_OUTPUT = (
+    r"cluster restype.* \| .* General ",  # The class is "Unknown" again, as in 0.2.0.
+    r"cluster /ver(sion)? --output json \| \.(level|level_max|version) = ",
+)
+"""Patterns of the table rows and JSON values of release 0.3.0 that are meant to differ."""
 
 
 def replay(release, scenarios):
@@ -64,3 +71,13 @@ def test_commands_keep_their_exit_codes(old_and_new, release):
     assert len(old) > 100
     changed = {command.partition(": ")[2]: new[command] for command, code in old.items() if code != new[command]}
     assert changed == CORRECTED_EXIT_CODES[release.version]
+
+
+@pytest.mark.parametrize("release", [RELEASES[2]], ids=["0.3.0"], indirect=True)
+@pytest.mark.parametrize("part", ["tables", "values", "types"])
+def test_tables_and_json_are_those_of_0_3_0(old_and_new, part):
+    """Compare the rows of cluster.exe tables, the values in JSON output, and the types in the answers of Pyro5."""
+    old, new = (set(each[part]) for each in old_and_new)
+
+    assert len(old) > 300
+    assert [] == [line for line in sorted(old - new) if not re.search("|".join(CHANGED_OUTPUT), line)]
