@@ -101,8 +101,8 @@ REFUSED_SINCE_0_2_0 = {
     ),
 }
 
-OBJECTS_SINCE_0_2_0 = ["cluster log", "cluster nodes"]
-"""In 0.1.0 these lines named a cluster."""
+OBJECTS_SINCE_0_2_0 = {"log", "nodes"}
+"""As the first word of a line, these named a cluster in 0.1.0."""
 
 REFUSALS = {"0.1.0": REFUSED_SINCE_0_2_0 | REFUSED_SINCE_0_3_0, "0.2.0": REFUSED_SINCE_0_3_0}
 """For each release, the reasons for refusing lines that it accepted, with the patterns of those lines."""
@@ -164,9 +164,9 @@ def is_listed(release, line, old):
 
 def test_accepted_lines_keep_their_meaning(release, accepted):
     # The action follows from the options, and the name of a default action is internal.
-    changed = [" ".join(line) for line, old, new in accepted if new and new | {"action": old["action"]} != old]
+    changed = [line for line, old, new in accepted if new and new | {"action": old["action"]} != old]
 
-    assert changed == (OBJECTS_SINCE_0_2_0 if release.version == "0.1.0" else [])
+    assert {line[1] for line in changed} == (OBJECTS_SINCE_0_2_0 if release.version == "0.1.0" else set()), changed
 
 
 def test_every_new_refusal_is_listed_with_its_reason(release, accepted):

@@ -76,7 +76,7 @@ def test_correct_values_and_custom_properties_are_accepted_silently(run):
 def test_doubtful_values_get_a_note(run):
     for words, note in (
         (("/priv", "NotifySms=123"), "does not read it"),
-        ((*APP, "/prop", "PendingTimeout=60"), "write 60000"),
+        ((*APP, "/prop", "PendingTimeout=60"), "write 60s"),
         (("group", "Cluster Group", "/prop", "FailbackWindowStart=22"), "until FailbackWindowEnd is set"),
     ):
         done = run(*words)
