@@ -7,13 +7,16 @@ from collections.abc import Iterable, Mapping
 from difflib import get_close_matches
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.owners import Owner
+from clussvc.model.records import Selection
 from clussvc.model.user_input.notification import EVENTS
 from clussvc.model.user_input.spelling import closest_name
 from cluster_cli.session import CommandFailed, Session
 
 KINDS: Final = ("cluster", "node", "group", "resource", "network", "fence", "resourcetype")
-_SERVED: Final = ("Group", "Resource", "Node", "Network", "Fence")
+_SERVED: Final = ("group", "resource", "node", "network", "fence")
 EVENTS_SEARCHED: Final = 1_000
 """How many of the newest events are searched for a similar name."""
 
@@ -81,13 +84,13 @@ def _remark(session: Session, only: Mapping[str, Any]) -> str:
 
 def _names(session: Session, served: str) -> list[str]:
     try:
-        return [each["name"] for each in session.call(served, "status")]
+        return [each["name"] for each in session.call(Owner(served).status())]
     except CommandRefused:
         return []
 
 
-def _newest(session: Session, limit: int = 1, **only: str) -> list[Mapping[str, Any]]:
-    return list(session.call("EventStream", "newest", limit, **({"only": only} if only else {}))["events"])
+def _newest(session: Session, limit: int = 1, **only: Any) -> list[Mapping[str, Any]]:
+    return list(session.call(api.event_stream.newest(limit, only=Selection(**only)))["events"])
 
 
 def _suggestion(typed: str, known: Iterable[str]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from clussvc import api
 from cluster_cli.session import Session, WaitState
 
 Poll = Callable[[], tuple[WaitState, str]]
@@ -23,12 +24,12 @@ def make_poll(session: Session, operation: str, about: str | Sequence[str]) -> P
 
 
 def _node(session: Session, name: str) -> tuple[WaitState, str]:
-    node = session.call("Node", "status", name)[0]
+    node = session.call(api.node.status(name))[0]
     return (WaitState.DONE if node["state"] == "Down" else WaitState.PENDING), f"Node '{name}' is {node['state']}."
 
 
 def _resource(session: Session, name: str, wanted: str) -> tuple[WaitState, str]:
-    resource = session.call("Resource", "status", name)[0]
+    resource = session.call(api.resource.status(name))[0]
     state, detail = resource["state"], f" ({resource['detail']})" if resource["detail"] else ""
     sentence = f"Resource '{resource['name']}' on {resource['node']} is {state}{detail}."
     if state == wanted:
@@ -39,12 +40,12 @@ def _resource(session: Session, name: str, wanted: str) -> tuple[WaitState, str]
 
 
 def _group(session: Session, name: str, wanted: str) -> tuple[WaitState, str]:
-    group = session.call("Group", "status", name)[0]
+    group = session.call(api.group.status(name))[0]
     return _progress(group, wanted), _failures(session, group) if group["failed"] else _sentence(group, wanted)
 
 
 def _groups(session: Session, names: Sequence[str], wanted: str) -> tuple[WaitState, str]:
-    groups = [group for group in session.call("Group", "status") if group["name"] in {*names}]
+    groups = [group for group in session.call(api.group.status()) if group["name"] in {*names}]
     found = [_progress(group, wanted) for group in groups]
     open_ = [group["name"] for group, one in zip(groups, found, strict=True) if one is not WaitState.DONE]
     progress = next((one for one in (WaitState.PENDING, WaitState.FAILED) if one in found), WaitState.DONE)
@@ -74,7 +75,7 @@ def _progress(group: Mapping[str, Any], wanted: str) -> WaitState:
 
 def _failures(session: Session, group: Mapping[str, Any]) -> str:
     """Describe which resources of the group failed, and why."""
-    shown = session.call("Resource", "status")
+    shown = session.call(api.resource.status())
     reason = {row["name"]: row["detail"] for one in shown for row in (one, *one["instances"])}
     failed = [f"{name} ({reason[name]})" if reason.get(name) else name for name in group["failed"]]
     return f"Group '{group['name']}' on {group['node']} has failed resources: {', '.join(failed)}."

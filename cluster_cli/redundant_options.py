@@ -5,6 +5,7 @@ Such an option cannot narrow its action. The command runs if the fact is true, a
 
 from __future__ import annotations
 
+from clussvc.api.owners import Owner
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.session import CommandFailed, Session
@@ -17,7 +18,7 @@ def check(invocation: Invocation, session: Session) -> None:
         kind, name = "group", invocation.argument("group")
     if name is None:
         return
-    status = common.single(session.call(common.OBJECT_OF_KIND[kind], "status", name))
+    status = common.single(session.call(Owner.of(kind, name).status()))
     for option in invocation.redundant:
         key = "node" if option == "from" else option
         value = invocation.argument(option) or ""

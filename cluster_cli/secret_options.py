@@ -6,11 +6,15 @@ import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
+from clussvc import api
+from clussvc.api.arguments import Assigned
+from clussvc.api.owners import Owner
+from clussvc.api.requests import Change
 from clussvc.model.security.secrets import SECRET_PROPERTIES, looks_secret
 from clussvc.model.settings import PROPERTY_BYTES_MAX
-from cluster_cli.grammar.syntax import Assignment, Invocation, Option, split_list
+from cluster_cli.grammar.syntax import Invocation, Option, split_list
 from cluster_cli.session import CommandFailed, Session
 
 MARKS_LEVEL: Final = 2
@@ -44,7 +48,7 @@ def with_files_read(invocation: Invocation) -> Invocation:
     texts = {
         name.casefold() if option.name == "template" else name: read_secret(name, source) for name, source in sources
     }
-    read = (Assignment(name=name, text=text, parts=tuple(text.splitlines())) for name, text in texts.items())
+    read = (Assigned(name=name, text=text, parts=tuple(text.splitlines())) for name, text in texts.items())
     left = _with_option(left, replace(option, assignments=(*option.assignments, *read)))
     return _with_option(left, Option(name="secret", argument=",".join([*secret_names(invocation), *texts])))
 
@@ -95,7 +99,7 @@ def with_marks(invocation: Invocation, session: Session) -> Invocation:
         raise _bad(f"/secret and /secretfile need the name of one {invocation.object}.")
     private = invocation.find(_PRIVATE) or Option(name=_PRIVATE)
     _require_properties(invocation, session, names, private)
-    if session.call("Cluster", "version").get("level", 0) < MARKS_LEVEL:
+    if session.call(api.cluster.version()).get("level", 0) < MARKS_LEVEL:
         _require_recognised(invocation, session, names, private)
         return _with_option(_with_option(invocation, private), Option(name="secret"))
     if not invocation.has("create"):
@@ -111,8 +115,9 @@ def _require_properties(invocation: Invocation, session: Session, names: Sequenc
     """Refuse a misspelled name, which would leave the real property visible."""
     known = [each.name for each in private.assignments]
     if not invocation.has("create"):
-        subject = () if invocation.object == "cluster" else (invocation.name,)
-        known += [line["name"] for line in session.call(invocation.object.capitalize(), "private", *subject)]
+        known += [
+            line["name"] for line in session.call(Owner.of(invocation.object, invocation.name).properties(private=True))
+        ]
     for name in names:
         if name.casefold() not in map(str.casefold, known):
             raise _bad(f"/secret names {name}, which is not set; the properties are: {', '.join(known) or 'none'}.")
@@ -126,8 +131,8 @@ def _require_recognised(invocation: Invocation, session: Session, names: Sequenc
     """
     declared = set()
     if invocation.object == "resource":
-        type_ = invocation.argument("type") or session.call("Resource", "status", invocation.name)[0]["type"]
-        (info,) = session.call("ResourceType", "types", type_)
+        type_ = invocation.argument("type") or session.call(api.resource.status(invocation.name))[0]["type"]
+        (info,) = session.call(api.resource_type.types(type_))
         declared = {each["name"].casefold() for each in info["private"] if each["secret"]}
     values = {each.name.casefold(): each.text for each in private.assignments}
     for name in names:
@@ -135,21 +140,22 @@ def _require_recognised(invocation: Invocation, session: Session, names: Sequenc
             raise _bad(f"{name} can only be marked as secret at functional level 2; run 'cluster /upgrade' first.")
 
 
-def marks_assignment(names: Iterable[str]) -> Assignment:
+def marks_assignment(names: Iterable[str]) -> Assigned:
     """Return the assignment of the common property that marks these names as secret, without duplicates."""
     parts = tuple({name.casefold(): name for name in names}.values())
-    return Assignment(name=SECRET_PROPERTIES, text=",".join(parts), parts=parts)
+    return Assigned(name=SECRET_PROPERTIES, text=",".join(parts), parts=parts)
 
 
-def marked_by_value(changes: Sequence[Sequence[Any]], values: Sequence[str]) -> list[Sequence[Any]]:
+def marked_by_value(changes: Sequence[Change], values: Sequence[str]) -> list[Change]:
     """Return a template's changes with every property marked as secret that contains one of these values."""
-    marked: list[Sequence[Any]] = []
+    marked: list[Change] = []
     for change in changes:
-        given = change[-1] if tuple(change[:2]) == ("Resource", "create") else ()
-        holding = (each for each in given if any(value in each["text"] for value in values))
-        names = [each["name"] for each in holding if not looks_secret(each["name"], each["text"])]
-        marks = {"name": SECRET_PROPERTIES, "text": ",".join(names), "parts": names, "format": None}
-        marked.append((*change[:-2], [*change[-2], marks], given) if names else change)
+        given = change.argument("private") if change.is_a(api.resource.create) else ()
+        holding = (each for each in given if any(value in each.text for value in values))
+        names = [each.name for each in holding if not looks_secret(each.name, each.text)]
+        marked.append(
+            change.replacing("common", [*change.argument("common"), marks_assignment(names)]) if names else change
+        )
     return marked
 
 

@@ -7,9 +7,11 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, unique
-from typing import Any, Final, Literal
+from typing import Any, Literal
 
+from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
+from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.user_input import units
@@ -20,23 +22,6 @@ STATUS_PENDING = 997
 """The wait ended but the operation continues (ERROR_IO_PENDING)."""
 STATUS_RESOURCE_FAILED = 5038
 STATUS_CANCELLED = 1223
-
-_DESTRUCTIVE: Final = frozenset({("Node", "stop"), ("Node", "stop_avoiding"), ("Resource", "delete")})
-_ASSESSED: Final = _DESTRUCTIVE | {
-    ("Group", "move"),
-    ("Group", "rebalance"),
-    ("Group", "add_dependency"),
-    ("Resource", "disable"),
-    ("Node", "drain"),
-    ("Node", "drain_avoiding"),
-    ("Node", "set_attributes"),
-    ("Group", "offline"),
-    ("Resource", "offline"),
-    ("Nlb", "control"),
-    ("Group", "restart"),
-    ("Resource", "restart"),
-}
-"""The changes that can be risky, and whose impact is therefore queried before they are made."""
 
 CHANGES_AT_ONCE = 500
 """The service's limit for one request."""
@@ -88,7 +73,7 @@ class Session:
     """What a risky change does. ``warn`` asks at a terminal, and otherwise warns on standard error and goes on."""
     confirmed: bool = False
     """/yes was given, so ``warn`` does not ask."""
-    collected: list[Sequence[Any]] = field(default_factory=list)
+    collected: list[Change] = field(default_factory=list)
     """The collected changes, for ``Configuration.suppose``."""
     print_progress: Callable[[str], None] = streams.print_progress
     """Prints a progress line. It is not used with JSON output."""
@@ -114,10 +99,10 @@ class Session:
             self._client = connect(self.target, socket_path=self.socket_path, plain=True)
         return self._client
 
-    def call(self, object_: str, method: str, *args: Any, **kwargs: Any) -> Any:
+    def call(self, query: Query[R], *, fresh: bool = False) -> R:
         """Run a query."""
-        self._require(object_)
-        return self.client.call(object_, method, *args, **kwargs)
+        self._require(query.object)
+        return self.client.send(query, fresh=fresh)
 
     def _require(self, object_: str) -> None:
         if object_ in ("Insight", "Upkeep") and not self.has_insight:
@@ -128,12 +113,12 @@ class Session:
     @property
     def has_insight(self) -> bool:
         """Whether the node's release has the API objects Insight and Upkeep."""
-        return "level" in self.client.call("Cluster", "version")
+        return "level" in self.client.send(api.cluster.version())
 
     @property
     def has_impact(self) -> bool:
         """Whether the node's release computes impact, checks targets and can undo a change."""
-        self._version = self._version or self.client.call("Cluster", "version")
+        self._version = self._version or self.client.send(api.cluster.version())
         return bool(self._version.get("level_max", 0) >= 2)
 
     def require_level_2_release(self) -> None:
@@ -146,29 +131,28 @@ class Session:
         """Make a risky change need /yes or an answer at the terminal. Only the commands of earlier releases go on."""
         self._needs_confirmation = True
 
-    def change(self, object_: str, method: str, *args: Any, **kwargs: Any) -> None:
+    def change(self, change: Change) -> None:
         """Make a change, or with /whatif collect it."""
         if self.whatif:
-            self.collected.append((object_, method, *args, kwargs))
+            self.collected.append(change)
             return
-        self._require(object_)
-        # /online with a node is a move as well.
-        if (object_, method) in _ASSESSED or ((object_, method) == ("Group", "online") and any(args[1:])):
-            self.assess([(object_, method, *args, kwargs)])
-        self._with_reason(self.client.change, object_, method, *args, **kwargs)
+        self._require(change.object)
+        # Starting a group on a given node is a move as well.
+        if declaration_of(change).risky or (change.is_a(api.group.online) and change.argument("to")):
+            self.assess([change])
+        self._send(change)
 
-    def assess(self, changes: Sequence[Sequence[Any]], *, only: str = "") -> None:
-        """Query the impact of changes, and act on their risks, or ``only`` on those with that code. Each change ends
-        with its keyword arguments.
-        """
+    def assess(self, changes: Sequence[Change], *, only: str = "") -> None:
+        """Query the impact of changes, and act on their risks, or ``only`` on those with that code."""
         if self.on_risk == "proceed":
             return
         if not self.has_impact:
-            if self.on_risk == "refuse" and any((one[0], one[1]) in _DESTRUCTIVE for one in changes):
+            destructive = (api.node.stop, api.node.stop_avoiding, api.resource.delete)
+            if self.on_risk == "refuse" and any(change.is_a(*destructive) for change in changes):
                 self.accept_risks(["The answering node runs an earlier release, which cannot report the impact."])
             return
         try:
-            found = self.client.call("Configuration", "suppose", _for_preview(changes))
+            found = self.client.send(api.configuration.suppose([*changes]))
         except CommandRefused:
             return  # The change itself is refused for the same reason, in its own words.
         warnings = [each for each in found["impact"]["warnings"] if only in ("", each["code"])]
@@ -191,19 +175,19 @@ class Session:
                 STATUS_CANCELLED, "Nothing was changed. Add /yes to skip the question.", "not-confirmed"
             )
 
-    def change_many(self, changes: Sequence[Sequence[Any]]) -> None:
+    def change_many(self, changes: Sequence[Change]) -> None:
         """Make several changes, atomically if they fit into one request."""
         if self.whatif:
-            self.collected += [(*each, {}) for each in changes]
+            self.collected += changes
             return
         size = CHANGES_AT_ONCE if len(changes) <= CHANGES_AT_ONCE else BATCH_SIZE
         for start in range(0, len(changes), size):
-            self._with_reason(self.client.change_many, changes[start : start + size])
+            self._send(api.cluster.change_many([*changes[start : start + size]]))
 
     def preview(self) -> Any:
         """Return what the collected changes would change, and their consequences."""
         gathered, self.collected = self.collected, []
-        return self.call("Configuration", "suppose", _for_preview(gathered))
+        return self.call(api.configuration.suppose(gathered))
 
     def query_stops(self) -> Mapping[str, Any]:
         """Update and return ``stops``. The result is empty if the node has stopped or runs an earlier release."""
@@ -211,26 +195,26 @@ class Session:
             return {}
         notes = [*self._client.notes]
         try:
-            self.stops = self._client.call("Cluster", "stops")
+            self.stops = self._client.send(api.cluster.stops())
         except (AttributeError, ClusterError, CommandRefused):
             return {}
         finally:
             self._client.notes[:] = notes
         return dict(self.stops)
 
-    def _with_reason(self, change: Callable[..., None], *args: Any, **kwargs: Any) -> None:
+    def _send(self, change: Change) -> None:
         """Make a change with the reason. A node of an earlier release refuses that keyword, so retry without it."""
         if self.stops_before is None:
             self.stops_before = self.query_stops()
-        self.request = kwargs["request"] = os.urandom(12).hex()
+        self.request = os.urandom(12).hex()
         try:
-            change(*args, **kwargs, **({"reason": self.reason} if self.reason else {}))
+            self.client.send(change, request_id=self.request, reason=self.reason)
         except CommandRefused as refused:
             if not self.reason or "unexpected keyword argument 'reason'" not in refused.report.message:
                 raise
             self.note("The answering node runs an earlier release, which does not record reasons.")
             self.reason = ""
-            change(*args, **kwargs)
+            self.client.send(change, request_id=self.request)
 
     def progress(self, line: str) -> None:
         """Print a progress line, except with JSON output or /whatif."""
@@ -281,10 +265,6 @@ class Session:
             if limit_s is not None and now - start >= limit_s:
                 return WaitState.FAILED if progress is WaitState.FAILED else WaitState.PENDING
             time.sleep(POLL_INTERVAL_S)
-
-
-def _for_preview(changes: Sequence[Sequence[Any]]) -> list[list[Any]]:
-    return [[one[0], one[1], [*one[2:-1]], one[-1]] for one in changes]
 
 
 def wait_limit(argument: str | None, *, given: bool, default_s: float | None) -> float | None:

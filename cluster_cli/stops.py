@@ -6,6 +6,7 @@ import contextlib
 from dataclasses import replace
 from typing import Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
@@ -51,7 +52,7 @@ def _subject(invocation: Invocation, session: Session) -> str:
     """Return the group or node that the command acts on; empty if it acts on all. A resource stops its dependents."""
     if invocation.object == "resource" and invocation.name:
         with contextlib.suppress(ClusterError, CommandRefused):
-            return str(session.call("Resource", "status", invocation.name)[0]["group"])
+            return str(session.call(api.resource.status(invocation.name))[0]["group"])
     return invocation.name or ""
 
 

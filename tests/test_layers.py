@@ -20,7 +20,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 LAYERS = {
     CORE: (
         "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "insight", "health",
-        "constraints",
+        "constraints", "api",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
@@ -61,11 +61,13 @@ PURE_STANDARD_LIBRARY = {
     "__future__", "abc", "ast", "bisect", "collections", "collections.abc", "dataclasses", "datetime", "enum",
     "functools", "hashlib", "heapq", "hmac", "ipaddress", "itertools", "math", "operator", "re", "shlex", "string",
     "struct", "typing", "types", "unicodedata", "zlib", "zoneinfo", "contextlib", "json", "urllib.parse",
+    "importlib", "pkgutil",
 }  # fmt: skip
 """The only modules outside the project that the core may import."""
 
 INTERFACES_MAY_IMPORT = (
     "clussvc.model",
+    "clussvc.api",
     "clussvc.admin.client",
     "clussvc.admin.roles",
     "clussvc.admin.own_certificate",

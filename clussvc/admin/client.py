@@ -25,11 +25,13 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Any, cast
+from typing import Any, cast, overload
 
 from clussvc.admin import chunking
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
 from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES
+from clussvc.api.requests import Change, Query, R, declaration_of
+from clussvc.api.requests import plain as plain_request
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report, Severity, outcome_unknown
 from clussvc.model.user_input.text import read_text
@@ -311,6 +313,23 @@ class ClusterClient:
             note = renew(node.directory, ask, node.peer_certificate)
             self.notes += [note] if note else []
 
+    @overload
+    def send(self, request: Query[R], *, fresh: bool = False) -> R: ...
+
+    @overload
+    def send(self, request: Change, *, request_id: str | None = None, reason: str = "") -> None: ...
+
+    def send(
+        self, request: Query[R] | Change, *, fresh: bool = False, request_id: str | None = None, reason: str = ""
+    ) -> Any:
+        """Send a request of :mod:`clussvc.api`: a query as :meth:`call` does, and a change as :meth:`change` does."""
+        object_, method = request[:2]
+        args, kwargs = plain_request(declaration_of(request).without_defaults(request.args, request.kwargs))
+        kwargs |= {name: value for name, value in (("fresh", fresh), ("reason", reason)) if value}
+        if isinstance(request, Change):
+            return self.change(object_, method, *args, request=request_id, **kwargs)
+        return self.call(object_, method, *args, **kwargs)
+
     def call(self, object_: str, method: str, *args: Any, **kwargs: Any) -> Any:
         """Run a query. It is retried once if an idle connection turns out to be lost.
 
@@ -525,6 +544,8 @@ class ClusterClient:
 
 def _wire_change(change: Sequence[Any]) -> list[Any]:
     """Convert one change of a batch to its wire format."""
+    if isinstance(change, Change):
+        return list(plain_request(change))
     object_, method, *arguments = change
     named = dict(arguments.pop()) if arguments and isinstance(arguments[-1], Mapping) else {}
     return [object_, method, arguments, named]

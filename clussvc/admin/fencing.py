@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
 from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
 from clussvc.membership.fencing import level_name

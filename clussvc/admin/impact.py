@@ -12,7 +12,7 @@ from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid, ready_target
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.codec import to_plain
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess

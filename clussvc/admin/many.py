@@ -16,9 +16,9 @@ from typing import Any, Final, cast
 
 from clussvc.admin.checks.change_effects import mismatch_notes
 from clussvc.admin.claims import claim_refusal
-from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.wire import CHANGES_MAX
+from clussvc.api.requests import Change, Plain
 from clussvc.codec import encode_proposal
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import (
@@ -40,10 +40,6 @@ from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.security.secrets import masked_text
 from clussvc.ports import ClusterAccess
-
-Change = tuple[str, str, list[Any], dict[str, Any]]
-"""Object, method, arguments and keyword arguments. The request id, normally the first argument, is omitted."""
-
 
 _READ_ONLY_METHODS: Final = (
     "redactor",
@@ -194,7 +190,7 @@ def prepare(
     return batch
 
 
-def _batch_refusal(report: Plain, method: str, args: list[Any], position: int, count: int) -> Report:
+def _batch_refusal(report: Plain, method: str, args: tuple[Any, ...], position: int, count: int) -> Report:
     """Turn the refusal of one change into the refusal of the batch."""
     message, name = report["message"], args[0] if args and isinstance(args[0], str) else ""
     if name.casefold() not in message.casefold():

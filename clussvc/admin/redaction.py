@@ -6,7 +6,8 @@ import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.admin.views.dto import Plain
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.global_update.secret_values import with_placeholder_secrets
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
@@ -67,6 +68,8 @@ def _assignments(arguments: object) -> Iterator[tuple[str, PropertyValue]]:
         one = pending.pop()
         if isinstance(one, list | tuple):
             pending += one
+        elif isinstance(one, Assigned):
+            yield from ((one.name, one.text), (one.name, one.parts))
         elif isinstance(one, str) and "://" in one:
             yield from (each.partition("=")[::2] for each in one.partition("?")[2].split("&"))
         elif isinstance(one, dict) and isinstance(one.get("name"), str) and isinstance(one.get("text"), str):

@@ -14,36 +14,16 @@ import os
 import pwd
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from enum import IntEnum, unique
 from urllib.parse import unquote
+
+from clussvc.api.roles import Role as Role
+from clussvc.api.roles import find_role as find_role
 
 OPERATORS_GROUP = "clussvc"
 LINK_S = 300
 """How long a sign-in link for the web console is valid."""
 SESSION_S = 8 * 3_600
 """The maximum duration of a console session."""
-
-
-@unique
-class Role(IntEnum):
-    """What a caller may do. Each role includes the lower ones."""
-
-    READ_ONLY = 1
-    """View everything, change nothing."""
-    OPERATOR = 2
-    """Bring online, take offline, move, pause, resume."""
-    ADMINISTRATOR = 3
-    """Everything."""
-
-    @property
-    def word(self) -> str:
-        """The role's name in certificates and messages."""
-        return self.name.lower().replace("_", "-")
-
-
-def find_role(name: str) -> Role | None:
-    """Return the role with that name, ignoring case."""
-    return next((role for role in Role if role.word == name.casefold()), None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

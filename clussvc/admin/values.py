@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from clussvc.admin.list_values import items_of
+from clussvc.api.arguments import Assigned
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.monitor_messages import PropertyValue
@@ -37,16 +38,6 @@ _KINDS = {
 
 Binary values are stored as text, in the form in which cluster.exe lists them.
 """
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Assigned:
-    """``Name=Value[:Format]`` as a client sends it."""
-
-    name: str
-    text: str
-    parts: tuple[str, ...] = ()
-    format: str | None = None
 
 
 def common_changes(

@@ -6,24 +6,9 @@ unchanged. Pyro5 never carries our exceptions, so the client does not have to re
 
 from __future__ import annotations
 
-OBJECT_NAMES = (
-    "Cluster",
-    "Node",
-    "Group",
-    "Resource",
-    "ResourceType",
-    "Network",
-    "NetInterface",
-    "Fence",
-    "Configuration",
-    "EventStream",
-    "Insight",
-    "Upkeep",
-    "Nlb",
-    "PostgreSQL",
-    "Mirror",
-    "FileServer",
-)
+from clussvc.api.requests import MODULES
+
+OBJECT_NAMES = tuple(MODULES)
 """The Pyro5 object ids of the handlers."""
 
 SERIALIZER = "json"

@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
@@ -25,9 +28,9 @@ def adopt(invocation: Invocation, session: Session) -> Screen:
     limit_s = wait_limit(invocation.argument("wait"), given=invocation.has("wait"), default_s=WAIT_S)
     if limit_s == 0:
         raise CommandFailed(87, "Adoption has several steps and must wait for them; allow it time.", "bad-argument")
-    if session.call("Cluster", "version").get("level", 0) < 2:
+    if session.call(api.cluster.version()).get("level", 0) < 2:
         raise CommandFailed(50, "Adoption needs functional level 2; run 'cluster /upgrade'.", "not-supported")
-    found = session.call("Insight", "adoption", [*split_list(invocation.action.argument or "")])
+    found = session.call(api.insight.adoption([*split_list(invocation.action.argument or "")]))
     if found["problems"]:
         message = "\n".join([*found["problems"], "Nothing was changed."])
         raise CommandFailed(_STATUS_INVALID_STATE, message, "cannot-adopt")
@@ -64,11 +67,11 @@ def adopt(invocation: Invocation, session: Session) -> Screen:
     return Screen(text="\n".join(lines), data=data | {"changed": bool(groups) and not session.whatif})
 
 
-def _starts(groups: Sequence[Mapping[str, Any]]) -> list[Sequence[Any]]:
-    adopting = [{"name": _PROPERTY, "text": "1", "parts": ["1"], "format": None}]
+def _starts(groups: Sequence[Mapping[str, Any]]) -> list[Change]:
+    adopting = [assigned(_PROPERTY, 1)]
     return [
-        *(("Resource", "set_private", name, adopting, []) for each in groups for name in each["resources"]),
-        *(("Group", "online", *start) for each in groups for start in each["starts"].items()),
+        *(api.resource.set_private(name, adopting, []) for each in groups for name in each["resources"]),
+        *(api.group.online(*start) for each in groups for start in each["starts"].items()),
     ]
 
 
@@ -81,7 +84,7 @@ def _check(session: Session, groups: Sequence[Mapping[str, Any]]) -> None:
 
 def _take_over(session: Session, groups: Sequence[Mapping[str, Any]], limit_s: float | None) -> None:
     if moves := {name: node for each in groups for name, node in each["moves"].items()}:
-        session.change_many([("Group", "move", *each) for each in moves.items()])
+        session.change_many([api.group.move(*each) for each in moves.items()])
         _wait(session, "group move", [*moves], limit_s, "Nothing was started; repeat the command.")
     session.change_many(_starts(groups))
     session.clear_notes()
@@ -89,7 +92,7 @@ def _take_over(session: Session, groups: Sequence[Mapping[str, Any]], limit_s: f
     remedy = f"Stay in maintenance mode until the groups are Online, then set {_PROPERTY}=0 on their resources."
     _wait(session, "group online", [name for each in groups for name in each["starts"]], limit_s, remedy)
     resources = [name for each in groups for name in each["resources"]]
-    session.change_many([("Resource", "set_private", name, [], [_PROPERTY]) for name in resources])
+    session.change_many([api.resource.set_private(name, [], [_PROPERTY]) for name in resources])
     session.clear_notes()
 
 

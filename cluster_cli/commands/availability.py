@@ -8,6 +8,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.model.service_log.lines import format_duration, format_time
 from cluster_cli import render
 from cluster_cli.render import Column, Screen, Table
@@ -21,12 +22,12 @@ TABLE: Final = Table(
 
 def show(session: Session, only: Mapping[str, Any], *, as_csv: bool) -> Screen:
     """Show the availability of the groups and in the period that the event filter ``only`` selects."""
-    version = session.call("Cluster", "version")
+    version = session.call(api.cluster.version())
     if version.get("level_max", 0) < 2:
         message = "The answering node runs an earlier release, which does not report availability."
         raise CommandFailed(50, message, "not-supported")
     period = only.get("since_ms", 0), only.get("until_ms", 0)
-    data = session.call("Insight", "availability", *period, only.get("object", ""))
+    data = session.call(api.insight.availability(*period, only.get("object", "")))
     for note in data["notes"]:
         session.note(note)
     if as_csv:

@@ -8,6 +8,7 @@ import platform
 from collections.abc import Mapping
 from pathlib import Path
 
+from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, CommandRefused, certificate_end, certificate_folder
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
@@ -23,12 +24,12 @@ def run(invocation: Invocation, session: Session) -> Screen:
     """Run the command."""
     name, given = invocation.name, invocation.argument("folder")
     if invocation.has("revoke"):
-        session.change("Upkeep", "revoke", name, invocation.argument("revoke") or "")
+        session.change(api.upkeep.revoke(name or "", invocation.argument("revoke") or ""))
         return common.done("The revocation is in effect.")
     if invocation.has("list"):
         found = [
             each
-            for each in session.call("Upkeep", "certificates")
+            for each in session.call(api.upkeep.certificates())
             if not name or each["name"].casefold() == name.casefold()
         ]
         rows = ((each["name"], each["key"] or "(all others)", each["role"], _status(each)) for each in found)
@@ -37,7 +38,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(87, "Give a name: cluster admincert NAME /role:ROLE [/folder:DIRECTORY].", "bad-argument")
     if invocation.has("wait"):
         session.wait(lambda: _is_member(session), common.wait_timeout(invocation, None))
-    issued = session.call("Cluster", "make_admin_certificate", name, invocation.argument("role") or "read-only")
+    issued = session.call(api.cluster.make_admin_certificate(name, invocation.argument("role") or "read-only"))
     if given == "-":
         return Screen(text=render.as_json(issued), data=issued)
     directory = save_certificate(issued, given)
@@ -54,7 +55,7 @@ def _status(certificate: Mapping[str, object]) -> str:
 
 def _is_member(session: Session) -> WaitState:
     with contextlib.suppress(ClusterError, CommandRefused):
-        if session.call("Node", "local", fresh=True)["state"] in ("Up", "Paused"):
+        if session.call(api.node.local(), fresh=True)["state"] in ("Up", "Paused"):
             return WaitState.DONE
     return WaitState.PENDING
 
@@ -81,7 +82,7 @@ def update_addresses(session: Session) -> None:
         known = read_text(path.read_bytes()).splitlines()
         now = [
             f"{_host(each['addresses'][0])}:{each['admin_port']}"
-            for each in session.call("Node", "status")
+            for each in session.call(api.node.status())
             if each["admin_port"]
         ]
         write_atomically(path, "\n".join(dict.fromkeys(known + now)).encode(), mode=0o600)

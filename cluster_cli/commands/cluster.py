@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, CommandRefused, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import needs_level
@@ -57,7 +58,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "addnodes":
             return _add_nodes(invocation, session)
         case "rename":
-            session.change("Cluster", "rename", action.argument)
+            session.change(api.cluster.rename(action.argument or ""))
             return common.done(f"The cluster is now called '{action.argument}'.")
         case "version":
             return _version(session)
@@ -85,7 +86,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def _console_link(session: Session) -> Screen:
-    created = session.call("Insight", "console_link")
+    created = session.call(api.insight.console_link())
     session.note(
         f"The link works once, within five minutes. The certificate's SHA-256 fingerprint is {created['fingerprint']}"
     )
@@ -94,8 +95,8 @@ def _console_link(session: Session) -> Screen:
 
 def _network_priorities(invocation: Invocation, session: Session) -> Screen:
     if invocation.action.name == "setnetpriority":
-        session.change("Network", "set_priorities", list(split_list(invocation.action.argument or "")))
-    names = session.call("Network", "priorities")
+        session.change(api.network.set_priorities(list(split_list(invocation.action.argument or ""))))
+    names = session.call(api.network.priorities())
     lines = render.owner_lines("Internal Networks", names)
     return Screen(text=render.titled("Listing the internal networks in order of priority:", lines), data=names)
 
@@ -109,7 +110,7 @@ def _timing(data: Mapping[str, Any]) -> str:
 
 
 def _status(session: Session) -> Screen:
-    data = session.call("Cluster", "status")
+    data = session.call(api.cluster.status())
     quorum = "holds quorum" if data["holds_quorum"] else "does NOT hold quorum"
     lines = render.key_lines(
         [
@@ -132,7 +133,7 @@ def _until(expiries: dict[str, str]) -> str:
 
 
 def _version(session: Session) -> Screen:
-    data = session.call("Cluster", "version")
+    data = session.call(api.cluster.version())
     lines = render.key_lines(
         [
             ("Cluster Name", data["cluster"]),
@@ -151,17 +152,17 @@ def _level(data: Any) -> str:
 
 
 def _upgrade(session: Session) -> Screen:
-    data = session.call("Cluster", "version")
+    data = session.call(api.cluster.version())
     if data.get("level", 0) < data.get("level_max", 0):
         # Nodes of earlier releases lack the query.
-        warnings = session.call("Fence", "order_warnings") if data["level_max"] >= 3 else []
+        warnings = session.call(api.fence.order_warnings()) if data["level_max"] >= 3 else []
         if session.whatif:
             for warning in warnings:
                 session.note(warning)
         else:
             session.accept_risks(warnings)
-        session.change("Cluster", "upgrade")
-        data = session.call("Cluster", "version")
+        session.change(api.cluster.upgrade())
+        data = session.call(api.cluster.version())
         return common.done(f"The cluster is now at functional level {data['level']}.")
     return common.done(
         f"The cluster is already at functional level {data.get('level', 0)}, the highest of this release."
@@ -189,14 +190,14 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
     path, force = invocation.argument("path") or "", invocation.has("force")
     witness, credential = invocation.argument("witness"), invocation.argument("credential")
     if credential:
-        if (level := session.call("Cluster", "version").get("level", 0)) < 2:
+        if (level := session.call(api.cluster.version()).get("level", 0)) < 2:
             refusal = needs_level(2, level)
             raise CommandFailed(refusal.status, refusal.message, refusal.code)
-        session.change("Cluster", "set_witness_store", witness or "", credential, force)
+        session.change(api.cluster.set_witness_store(witness or "", credential, force))
     elif witness is not None:
         _set_witness(session, "" if witness.casefold() == "none" else witness, force=force)
     if invocation.has("renewlog"):
-        session.change("Cluster", "renew_log")
+        session.change(api.cluster.renew_log())
     if wanted or path or size_kb or hold_ms:
         kind = QUORUMS.get((wanted or "").casefold())
         if wanted and kind is None and path:
@@ -204,8 +205,8 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
                 87, f"'{wanted}' is not majority, local or disk; the disk itself is given with /path.", "bad-argument"
             )
         location = path or (wanted or "" if kind is None else "")
-        session.change("Cluster", "set_quorum", kind or "", size_kb, hold_ms, location, force)
-    data = session.call("Cluster", "quorum")
+        session.change(api.cluster.set_quorum(kind or "", size_kb, hold_ms, location, force))
+    data = session.call(api.cluster.quorum())
     changed_store = bool(witness or credential) and is_store_url(data["witness"])
     if changed_store:
         # The nodes' reports are still about the previous witness or credential.
@@ -250,7 +251,7 @@ def _quorum_screen(session: Session, data: Any, *, witness_tested: bool) -> Scre
 
 def _set_witness(session: Session, location: str, *, force: bool) -> None:
     try:
-        session.change("Cluster", "set_witness", location, force)
+        session.change(api.cluster.set_witness(location, force))
     except CommandRefused as refused:
         report = refused.report
         if report.code != "no-credential":
@@ -300,7 +301,7 @@ def _list(session: Session) -> Screen:
     """List the local cluster and those that have a certificate directory."""
     found = []
     try:
-        found.append({"name": session.call("Cluster", "version")["cluster"], "through": default_socket()})
+        found.append({"name": session.call(api.cluster.version())["cluster"], "through": default_socket()})
     except ClusterError as problem:
         if problem.code not in ("service-not-running", "access-denied"):
             raise
@@ -391,7 +392,7 @@ def _add_nodes(invocation: Invocation, session: Session) -> Screen:
     valid_s = amount_of("validfor", invocation.argument("validfor") or str(TOKEN_VALID_S), "s")
     created = []
     for name in names:
-        token = session.call("Cluster", "make_join_token", name, valid_s)
+        token = session.call(api.cluster.make_join_token(name, valid_s))
         created.append({"node": name or None, "token": token, "valid_s": valid_s})
     lines = []
     for one in created:

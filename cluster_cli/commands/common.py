@@ -7,23 +7,15 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+from clussvc import api
+from clussvc.api.owners import Owner
+from clussvc.api.requests import Change, R
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from cluster_cli import polling, render, secret_options
-from cluster_cli.grammar.syntax import Assignment, Invocation, Option
+from cluster_cli.grammar.syntax import Invocation, Option
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, WaitState, wait_limit
-
-OBJECT_OF_KIND = {
-    "cluster": "Cluster",
-    "node": "Node",
-    "group": "Group",
-    "resource": "Resource",
-    "fence": "Fence",
-    "network": "Network",
-    "resourcetype": "ResourceType",
-}
-"""The API object for each kind of object."""
 
 _MAY_STOP_GROUPS = frozenset(
     {"firmdependencies", "firmlocaldependencies", "nodeconditions", "enabled", "priority", "uses", "limits"}
@@ -59,63 +51,52 @@ def service_program(args: Sequence[str], *, quiet: bool = False) -> list[str]:
     return (finished.stdout or "").splitlines()
 
 
-def wire_assignments(assignments: Iterable[Assignment]) -> list[dict[str, Any]]:
-    """Convert to the wire format of the API."""
-    return [{"name": one.name, "text": one.text, "parts": list(one.parts), "format": one.format} for one in assignments]
-
-
 def properties(
     invocation: Invocation, session: Session, kind: str, *, only: Iterable[Mapping[str, Any]] | None = None
 ) -> Screen:
     """Show or change common or private properties. ``only`` limits a listing to the objects of these status rows."""
     option = invocation.action
     private = option.name == "privproperties"
-    served = OBJECT_OF_KIND[kind]
-    name = () if kind == "cluster" else (invocation.name,)
+    owner = Owner.of(kind, invocation.name)
     if private and (marks := secret_options.secret_names(invocation)):
-        return _change_secrets(option, session, served, name, marks)
+        return _change_secrets(option, session, owner, marks)
     if option.assignments or option.names:
-        return change(option, session, served, name, private=private)
-    lines = session.call(served, "private" if private else "properties", *name)
+        return change(option, session, owner, private=private)
+    lines = session.call(owner.properties(private=private))
     if only is not None:
         selected = {row["name"] for row in only}
         lines = [line for line in lines if line["object"] in selected]
-    title_name = str(session.call("Cluster", "version")["cluster"]) if kind == "cluster" else invocation.name or ""
+    title_name = str(session.call(api.cluster.version())["cluster"]) if kind == "cluster" else invocation.name or ""
     noun = "private properties" if private else "properties"
     subject = f"'{title_name}'" if title_name else f"all {render.KIND_NAMES[kind]}s"
     text = render.titled(f"Listing {noun} for {subject}:", render.property_lines(kind, lines, title_name))
     return Screen(text=text, data=lines)
 
 
-def change(option: Option, session: Session, served: str, name: tuple[str | None, ...], *, private: bool) -> Screen:
+def change(option: Option, session: Session, owner: Owner, *, private: bool) -> Screen:
     """Set or reset the properties that the option names."""
-    method = "set_private" if private else "set_properties"
     if not private:
-        assess_properties(option, session, served, name)
-    session.change(served, method, *name, wire_assignments(option.assignments), list(option.names))
+        assess_properties(option, session, owner)
+    session.change(owner.set(option.assignments, option.names, private=private))
     changed = [one.name for one in option.assignments] or list(option.names)
     return Screen(text="", data={"changed": changed})
 
 
-def assess_properties(option: Option, session: Session, served: str, name: Sequence[str | None]) -> None:
+def assess_properties(option: Option, session: Session, owner: Owner) -> None:
     """Warn, ask or refuse if a change of common properties would cause an outage."""
     names = {each.casefold() for each in (*option.names, *(one.name for one in option.assignments))}
-    if served in ("Group", "Node", "Resource") and names & _MAY_STOP_GROUPS and not session.whatif:
-        session.assess([(served, "set_properties", *name, wire_assignments(option.assignments), [*option.names], {})])
+    if owner.kind in ("group", "node", "resource") and names & _MAY_STOP_GROUPS and not session.whatif:
+        session.assess([owner.set(option.assignments, option.names, private=False)])
 
 
-def _change_secrets(
-    option: Option, session: Session, served: str, name: tuple[str | None, ...], marks: list[str]
-) -> Screen:
+def _change_secrets(option: Option, session: Session, owner: Owner, marks: list[str]) -> Screen:
     """Mark private properties as secret and set them in one step, so that no event shows a value unmasked."""
     present = next(
-        line["value"] for line in session.call(served, "properties", *name) if line["name"] == SECRET_PROPERTIES
+        line["value"] for line in session.call(owner.properties(private=False)) if line["name"] == SECRET_PROPERTIES
     )
-    changes: list[Sequence[Any]] = [
-        (served, "set_properties", *name, wire_assignments([secret_options.marks_assignment([*present, *marks])]), [])
-    ]
+    changes: list[Change] = [owner.set([secret_options.marks_assignment([*present, *marks])], private=False)]
     if option.assignments or option.names:
-        changes.append((served, "set_private", *name, wire_assignments(option.assignments), list(option.names)))
+        changes.append(owner.set(option.assignments, option.names, private=True))
     session.change_many(changes)
     return Screen(text="", data={"changed": [*dict.fromkeys((*(one.name for one in option.assignments), *marks))]})
 
@@ -176,7 +157,7 @@ def with_outcome(progress: WaitState, reason: str, screen: Screen) -> Screen:
     return Screen(text=text, data=screen.data, status=status)
 
 
-def single(lines: list[Mapping[str, Any]]) -> Mapping[str, Any]:
+def single(lines: Sequence[R]) -> R:
     """Return the only row of an answer about one named object."""
     if len(lines) != 1:
         raise CommandFailed(1, "The cluster service did not return exactly one object.", "bad-answer")

@@ -9,8 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
+from clussvc.model.records import Selection
 from clussvc.model.reports import Report
 from cluster_cli import differences, documents, history_time, impact, render
 from cluster_cli.commands import insight, maintenance
@@ -49,13 +51,13 @@ def export(invocation: Invocation, session: Session) -> Screen:
     prints_data = session.json and name in (None, "", "-")
     if session.has_impact and not (session.stored_names or prints_data):
         options["aliases"] = True
-    document = session.call("Configuration", "export", **options)
+    document = session.call(api.configuration.export(**options))
     return _write(name, "The configuration", document, documents.to_yaml(document), session)
 
 
 def _export_schema(name: str | None, session: Session) -> Screen:
     try:
-        schema = session.call("Configuration", "schema")
+        schema = session.call(api.configuration.schema())
     except AttributeError as error:
         message = "The answering node runs an earlier release, which has no schema; upgrade it first."
         raise CommandFailed(50, message, "not-supported") from error
@@ -105,13 +107,13 @@ def is_event(session: Session, cursor: int) -> bool:
     """Return whether the answering node's history has an event with exactly this number."""
     if not 0 < cursor < 10**18:
         return False
-    found = session.call("EventStream", "poll", cursor - 1, 1, 0)["events"]
+    found = session.call(api.event_stream.poll(cursor - 1, 1, 0))["events"]
     return bool(found) and found[0]["cursor"] == cursor
 
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:
     """Return the cursor of the last event up to ``at_ms``. Refuses if a wrong clock makes a change's time ambiguous."""
-    early = session.call("EventStream", "newest", CONTEXT_EVENTS, only={"until_ms": at_ms})["events"]
+    early = session.call(api.event_stream.newest(CONTEXT_EVENTS, only=Selection(until_ms=at_ms)))["events"]
     events = early[:1]
     while events and (len(events) <= CONTEXT_EVENTS or events[-CONTEXT_EVENTS]["cursor"] <= early[-1]["cursor"]):
         page, _ = session.client.events(events[-1]["cursor"], limit=insight.EVENTS_MAX)
@@ -146,13 +148,13 @@ def _backup_document(path: Path, passphrase: str | None, session: Session) -> An
     if passphrase is not None and not backup.encrypted:
         session.note(f"The passphrase was not used, because {path} is not encrypted.")
     config = backup.config
-    if config.cluster != session.call("Cluster", "status")["id"]:
+    if config.cluster != session.call(api.cluster.status())["id"]:
         remedy = "Use /recover on an empty machine, or /export there and /apply here"
         raise CommandFailed(
             13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
         )
     # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
-    recent = session.call("Cluster", "version").get("level_max", 0) >= 2
+    recent = session.call(api.cluster.version()).get("level_max", 0) >= 2
     return document_of_backup(config) if recent else with_secrets(config)
 
 
@@ -163,28 +165,28 @@ def undo(invocation: Invocation, session: Session) -> Screen:
     if not session.has_impact:
         message = "The answering node runs an earlier release, which cannot undo a single change; see /restore."
         raise CommandFailed(50, message, "not-supported")
-    cursor = session.call("Configuration", "last_change", fresh=True) if last else cursor
-    found = session.call("Configuration", "compare_undo", cursor)
+    cursor = session.call(api.configuration.last_change(), fresh=True) if last else cursor
+    found = session.call(api.configuration.compare_undo(cursor))
     if found["changed"]:
         session.progress("\n".join([f"Undoing event {cursor}:", *(f"  {each}" for each in found["undone"]), ""]))
 
     def step(plan: Mapping[str, Any]) -> None:
-        session.change("Configuration", "undo", cursor, plan["digest"], plan is not found)
+        session.change(api.configuration.undo(cursor, plan["digest"], plan is not found))
 
     return _make_changes(
-        invocation, session, found, step, lambda: session.call("Configuration", "compare_undo", cursor, True)
+        invocation, session, found, step, lambda: session.call(api.configuration.compare_undo(cursor, True))
     )
 
 
 def _apply_document(invocation: Invocation, session: Session, document: Any, *how: Any) -> Screen:
-    found = session.call("Configuration", "compare", document, *how)
+    found = session.call(api.configuration.compare(document, *how))
     brief = {"brief": True} if "brief" in found else {}
     return _make_changes(
         invocation,
         session,
         found,
-        lambda plan: session.change("Configuration", "apply", document, plan["digest"], *how),
-        lambda: session.call("Configuration", "compare", document, *how, **brief),
+        lambda plan: session.change(api.configuration.apply(document, plan["digest"], *how)),
+        lambda: session.call(api.configuration.compare(document, *how, **brief)),
     )
 
 

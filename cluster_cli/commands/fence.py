@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from clussvc import api
 from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
@@ -24,7 +25,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _create(invocation, session, name)
         case "delete":
             session.progress(f"Deleting fence device '{name}'...")
-            session.change("Fence", "delete", name)
+            session.change(api.fence.delete(name))
             return common.done("")
         case "test":
             return _test(session, name)
@@ -40,13 +41,13 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
     common_, private = invocation.find("properties"), invocation.find("privproperties")
     session.progress(f"Creating fence device '{name}'...\n")
     session.change(
-        "Fence",
-        "create",
-        name,
-        node,
-        agent,
-        common.wire_assignments(common_.assignments) if common_ else [],
-        common.wire_assignments(private.assignments) if private else [],
+        api.fence.create(
+            name,
+            node,
+            agent,
+            list(common_.assignments) if common_ else [],
+            list(private.assignments) if private else [],
+        )
     )
     _note_added_parameter(session, name, len(private.assignments) if private else 0)
     return _table(session, name)
@@ -54,7 +55,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
 
 def _note_added_parameter(session: Session, name: str, typed: int) -> None:
     """Report a parameter that the service added: the node's name, for an agent that needs it to find the machine."""
-    for line in session.call("Fence", "private", name)[typed:]:
+    for line in session.call(api.fence.private(name))[typed:]:
         session.note(
             f"The agent will find the machine by {line['name']}={line['value']}, the node's name, since no other "
             f"value was given; check that with 'cluster fence \"{name}\" /test'"
@@ -64,17 +65,17 @@ def _note_added_parameter(session: Session, name: str, typed: int) -> None:
 def _test(session: Session, name: str) -> Screen:
     """Test the device, which may take as long as its timeout."""
     session.progress(f"Testing fence device '{name}'...\n")
-    found = session.call("Fence", "test", name)
+    found = session.call(api.fence.test(name))
     if found["problem"]:
         raise CommandFailed(1, f"Fence device '{found['name']}' does not work: {found['problem']}.", "fence-failed")
     return Screen(text=f"Fence device '{found['name']}' responds to node '{found['from']}'.", data=found)
 
 
 def _table(session: Session, name: str | None, node: str | None = None, agent: str | None = None) -> Screen:
-    node = node and common.single(session.call("Node", "status", node))["name"]
+    node = node and common.single(session.call(api.node.status(node)))["name"]
     devices = [
         one
-        for one in session.call("Fence", "status", name)
+        for one in session.call(api.fence.status(name))
         if node in (None, one["node"]) and agent in (None, one["agent"])
     ]
     # Earlier releases report neither key.

@@ -13,7 +13,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Protocol
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.reports import Report
@@ -44,7 +46,7 @@ class Plan(Protocol):
     def data(self) -> dict[str, Any]:
         """Return the preview for JSON output."""
 
-    def changes(self) -> Iterator[Sequence[Any]]:
+    def changes(self) -> Iterator[Change]:
         """Yield the changes for ``Session.change_many``."""
 
 
@@ -60,15 +62,15 @@ class _Target:
 
     def subnets(self) -> Iterator[ipaddress.IPv4Network | ipaddress.IPv6Network]:
         """Yield the subnets of the networks whose address and mask are known."""
-        for each in self.session.call("Network", "status") if self.nodes else ():
+        for each in self.session.call(api.network.status()) if self.nodes else ():
             with contextlib.suppress(ValueError):
                 yield ipaddress.ip_network(f"{each['address']}/{each['mask']}", strict=False)
 
-    def refusal(self, changes: Sequence[Sequence[Any]]) -> CommandRefused | None:
+    def refusal(self, changes: Sequence[Change]) -> CommandRefused | None:
         """Run the checks of the real import, and change nothing."""
         try:
             if changes and not self.unchecked:
-                self.session.call("Configuration", "suppose", [[*each[:2], [*each[2:]], {}] for each in changes])
+                self.session.call(api.configuration.suppose([*changes]))
         except CommandRefused as refused:
             if refused.report.code != "access-denied":
                 return refused
@@ -113,8 +115,7 @@ def _carry_out(plan: Plan, target: _Target, creates: bool) -> Screen:
     elif creates:
         if plan.untranslated and session.on_risk == "refuse":
             session.accept_risks(["The translation is incomplete; --dry-run lists what is missing."])
-        # Without the empty keyword arguments, a last argument that is a dictionary would be taken for them.
-        session.change_many([(*each, {}) for each in changes])
+        session.change_many(changes)
         lines += _next_steps(plan)
     elif refused is not None:
         lines.append(f"Nothing was changed. The cluster would refuse the import: {_reason(refused)}")
@@ -142,10 +143,11 @@ def _next_steps(plan: Plan) -> Iterator[str]:
         yield "Only node settings or fence devices were imported. No group was created."
 
 
-def _name_conflict(plan: Plan, changes: Sequence[Sequence[Any]], target: _Target) -> CommandRefused | None:
+def _name_conflict(plan: Plan, changes: Sequence[Change], target: _Target) -> CommandRefused | None:
     """Refuse an import whose groups exist, as they do after an earlier import."""
-    existing = {each["name"].casefold() for each in target.session.call("Group", "status")} if target.nodes else set()
-    names = [each[2] for each in changes if (*each[:2],) == ("Group", "create") and each[2].casefold() in existing]
+    existing = {each["name"].casefold() for each in target.session.call(api.group.status())} if target.nodes else set()
+    created = (change.argument("name") for change in changes if change.is_a(api.group.create))
+    names = [name for name in created if name.casefold() in existing]
     if not names:
         return None
     others = f", as do {', '.join(names[1:])}" if names[1:] else ""
@@ -161,7 +163,7 @@ def _name_conflict(plan: Plan, changes: Sequence[Sequence[Any]], target: _Target
 
 def _note_missing_agents(plan: ImportPlan, target: _Target) -> None:
     agents = {each: each.private["Agent"] for each in plan.resources if each.type == OCF_TYPE}
-    missing = target.session.call("Insight", "missing_agents", sorted({*agents.values()})) if agents else {}
+    missing = target.session.call(api.insight.missing_agents(sorted({*agents.values()}))) if agents else {}
     for resource, agent in agents.items():
         banned = {*map(str.casefold, resource.banned)}
         if nodes := [node for node, names in missing.items() if agent in names and node.casefold() not in banned]:
@@ -184,8 +186,8 @@ def _waive_validation(plan: ImportPlan, target: _Target) -> None:
 
 def _target(session: Session, *, required: bool) -> _Target:
     try:
-        version = session.call("Cluster", "version")
-        nodes = [each["name"] for each in session.call("Node", "status")]
+        version = session.call(api.cluster.version())
+        nodes = [each["name"] for each in session.call(api.node.status())]
     except (ClusterError, CommandRefused):
         if session.target == "config":
             session.note("'config' was read as the name of a cluster; did you mean 'cluster config import-from'?")
@@ -243,7 +245,7 @@ def _translate(texts: Mapping[str, str], invocation: Invocation, target: _Target
     if target.nodes and target.level >= 2:
         _note_missing_agents(plan, target)
         _waive_validation(plan, target)
-        fencing.skip_existing_devices(plan, [each["name"] for each in target.session.call("Fence", "status")])
+        fencing.skip_existing_devices(plan, [each["name"] for each in target.session.call(api.fence.status())])
     if plan.fence_changes and target.level < 2:
         fencing.leave_devices_out(plan, "they cannot be disabled below functional level 2; run 'cluster /upgrade'")
     elif refused := target.refusal(plan.fence_changes):

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
+from clussvc import api
+from clussvc.model.records import Selection
 from clussvc.model.user_input import units
 from cluster_cli import render
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
@@ -54,7 +56,7 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
     requested = "".join(abouts), time_argument(invocation, "at"), invocation.argument("node") or ""
     if name and not any(requested) and not session.has_insight:
         return explain(session, name)
-    data = session.call("Insight", "explain", name, *requested, kind)
+    data = session.call(api.insight.explain(name, *requested, kind))
     for note in data.get("notes", ()):
         session.note(note)
     if data["kind"] == "group" and not any(requested):
@@ -64,7 +66,7 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
 
 def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen:
     """Explain why a group is on its current node."""
-    data = session.call("Group", "explain", name)
+    data = session.call(api.group.explain(name))
     candidates = ("Nodes, in order of preference:", [one["words"] for one in data["candidates"]])
     first = [line for line in (data["owner"], data["because"], data["next"]) if line and line not in problems]
     return Screen(
@@ -92,13 +94,13 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
     if (kind, args[2].lower()) == ("any", "down"):
         return _any(session, args[1].lower())
     event = {"move": "moveto"}.get(args[2].lower(), args[2].lower())
-    data = session.call("Cluster", "what_if", kind, event, args[1], args[3] if len(args) > 3 else None)
+    data = session.call(api.cluster.what_if(kind, event, args[1], args[3] if len(args) > 3 else None))
     return Screen(text=describe_simulation(data), data=data)
 
 
 def _any(session: Session, kind: str) -> Screen:
     """Show whether the cluster tolerates the failure of any one node, network or site."""
-    data = session.call("Cluster", "any_may_fail", kind)
+    data = session.call(api.cluster.any_may_fail(kind))
     if data["safe"]:
         text = f"The cluster tolerates the failure of any one {kind}: everything would be online again on the others."
         return Screen(text="\n".join([text, *data.get("unchecked", ())]), data=data)
@@ -148,10 +150,10 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
     seconds = amount_argument(invocation, "seconds", "s", MEASURED_S)
     if not 1 <= seconds <= MEASURED_S_MAX:
         raise CommandFailed(87, f"/seconds:{seconds} must be between 1 and {MEASURED_S_MAX}.", "bad-argument")
-    session.call("Cluster", "measure_timing")
+    session.call(api.cluster.measure_timing())
     session.progress(f"Measuring for {seconds} s ...")
     time.sleep(seconds)
-    data = session.call("Cluster", "measure_timing")
+    data = session.call(api.cluster.measure_timing())
     gaps = [f"{name}: {gap_ms} ms between two heartbeats" for name, gap_ms in data["gaps_ms"].items()]
     gaps += [f"{pair}: round trip {ms} ms" for pair, ms in data.get("round_trips_ms", {}).items()]
     fits = [
@@ -189,7 +191,7 @@ def _events(invocation: Invocation, session: Session) -> Screen:
             session.note(f"The list ends at the limit of {limit}. Continue with /after:{cursor}.")
     else:
         requested = min(limit + 1, EVENTS_MAX)
-        answer = session.call("EventStream", "newest", requested, **({"only": only} if only else {}))
+        answer = session.call(api.event_stream.newest(requested, only=Selection(**only)))
         events, cursor = answer["events"][-limit:], answer["cursor"]
         if len(answer["events"]) == requested:
             remedy = f"Raise /limit (at most {EVENTS_MAX}), or read from the oldest with /after:0."

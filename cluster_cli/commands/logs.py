@@ -12,7 +12,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.arguments import assigned
+from clussvc.api.owners import Owner
 from clussvc.model.security.redaction import without_secrets
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
@@ -43,7 +46,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         amount_argument(invocation, "span", "min", SHOWN_MINUTES if action.name == "list" else 0),
         time.time_ns() // 10**6,
     )
-    nodes = [each["name"] for each in session.call("Node", "status", invocation.argument("node"))]
+    nodes = [each["name"] for each in session.call(api.node.status(invocation.argument("node")))]
     logs = {node: _fetch(session, node, now_ms - 60_000 * minutes if minutes else 0) for node in nodes}
     merged = sorted((line for log in logs.values() for line in log), key=lambda line: line.at_ms)
     if action.name == "list":
@@ -65,7 +68,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 def _fetch(session: Session, node: str, since_ms: int) -> list[LogLine]:
     texts: list[str] = []
     for _ in range(PARTS_MAX):
-        reply = session.call("Insight", "log", node, since_ms, 2**53, len(texts))
+        reply = session.call(api.insight.log(node, since_ms, 2**53, len(texts)))
         texts += reply.get("lines", ())
         if not reply.get("more"):
             break
@@ -89,20 +92,25 @@ def _format_log(lines: Iterable[LogLine], *, local: bool) -> str:
 
 def _objects(session: Session) -> str:
     """List the id and the name of every node, group and resource."""
-    objects = ((kind, each) for kind in ("Node", "Group", "Resource") for each in session.call(kind, "status"))
+    objects = (
+        (kind, each) for kind in ("Node", "Group", "Resource") for each in session.call(Owner(kind.lower()).status())
+    )
     return "".join(f"{kind} {each['id']} {each['name']}\n" for kind, each in objects)
 
 
 def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
-    found = [*session.call("Insight", "diagnose"), *session.call("Insight", "validate")]
-    events = session.call("EventStream", "newest", 1_000)["events"]
-    states = {kind: session.call(kind, "status") for kind in ("Cluster", "Node", "Group", "Resource", "NetInterface")}
+    found = [*session.call(api.insight.diagnose()), *session.call(api.insight.validate())]
+    events = session.call(api.event_stream.newest(1_000))["events"]
+    states = {
+        kind: session.call(Owner(kind.lower()).status())
+        for kind in ("Cluster", "Node", "Group", "Resource", "NetInterface")
+    }
     redact = _redaction(session)
     clean = [{**each, "text": redact(each["text"])} for each in found]
     files["report.html"] = validate.report_page(session, "Report", clean)
     for name, content in {
-        "configuration.json": render.as_json(_masked(session.call("Configuration", "export"))),
-        "states.json": render.as_json({**states, "statistics": session.call("Cluster", "statistics")}),
+        "configuration.json": render.as_json(_masked(session.call(api.configuration.export()))),
+        "states.json": render.as_json({**states, "statistics": session.call(api.cluster.statistics())}),
         "events.txt": "\n".join(map(render.event_line, events)),
     }.items():
         lines = content.splitlines(keepends=True)
@@ -122,12 +130,12 @@ def _redaction(session: Session) -> Callable[[str], str]:
     guess. Other roles get redaction by pattern. The output of earlier releases depends on this second pass.
     """
     try:
-        session.call("Insight", "without_secrets", "")
+        session.call(api.insight.without_secrets(""))
     except CommandRefused as refused:
-        if refused.report.code != "access-denied" or session.call("Cluster", "version")["level_max"] < 2:
+        if refused.report.code != "access-denied" or session.call(api.cluster.version())["level_max"] < 2:
             raise
         return without_secrets
-    return lambda text: str(session.call("Insight", "without_secrets", text))
+    return lambda text: str(session.call(api.insight.without_secrets(text)))
 
 
 def _masked(document: Mapping[str, Any]) -> dict[str, Any]:
@@ -151,8 +159,6 @@ def _set(invocation: Invocation, session: Session) -> Screen:
     if level not in LOG_LEVELS or not 1 <= size <= SIZE_MB_MAX:
         raise CommandFailed(87, f"/level must be 0 to 5, and /size 1 to {SIZE_MB_MAX} MB.", "bad-argument")
     values = {"Level": level, "Size": str(size), "Trace": ",".join(traced) or "off"}
-    given = [
-        {"name": f"ClusterLog{name}", "text": text} for name, text in values.items() if invocation.has(name.lower())
-    ]
-    session.change("Cluster", "set_private", given, [])
+    given = [assigned(f"ClusterLog{name}", text) for name, text in values.items() if invocation.has(name.lower())]
+    session.change(api.cluster.set_private(given, []))
     return common.done("The log settings were changed on all nodes.")

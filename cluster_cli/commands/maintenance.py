@@ -8,6 +8,7 @@ import base64
 from pathlib import Path
 from typing import Final
 
+from clussvc import api
 from clussvc.linux.files import write_atomically
 from clussvc.model.maintenance_mode import NOT_IN_MAINTENANCE
 from clussvc.model.user_input import units
@@ -28,11 +29,11 @@ def hold(invocation: Invocation, session: Session) -> Screen:
     if text not in ("off", "0") and not units.is_duration(text):
         raise CommandFailed(87, f"/hold:{text} must be a duration such as 30m, 4h or 2d, or 'off'.", "bad-argument")
     seconds = 0 if text == "off" else amount_of("hold", text, "s")
-    session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
+    session.change(api.upkeep.hold(invocation.object, invocation.name or "", seconds))
     not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
     session.client.notes.clear()
     # Run any query, because its answer carries the notes on what is in maintenance mode.
-    session.call("Cluster", "version")
+    session.call(api.cluster.version())
     if not_held:
         return common.done(not_held[0])
     return common.done(
@@ -47,7 +48,7 @@ def rotate_keys(invocation: Invocation, session: Session) -> Screen:
     """Rotate the keys. With /whatif, every node is queried but nothing changes."""
     if invocation.argument("changepassword"):
         session.note("The password is not used: nodes authenticate each other with keys that they generate.")
-    reply = session.call("Upkeep", "rotate_keys", session.whatif, session.reason)
+    reply = session.call(api.upkeep.rotate_keys(session.whatif, session.reason))
     nodes = ", ".join(reply["nodes"])
     lines = [
         *["An earlier key rotation was incomplete; this command completes it."] * reply["unfinished"],
@@ -73,7 +74,7 @@ def backup(invocation: Invocation, session: Session) -> Screen:
     passphrase = passphrase_of(invocation)
     path, content, size = Path(invocation.argument("backup") or "").expanduser(), b"", 1
     while len(content) < size:
-        reply = session.call("Upkeep", "backup", len(content))
+        reply = session.call(api.upkeep.backup(len(content)))
         if not reply["piece"]:
             raise CommandFailed(
                 1726, "The connection was lost during the backup; nothing was written.", "connection-lost"
@@ -114,7 +115,7 @@ def recover(invocation: Invocation, session: Session) -> Screen:
 
 def update(invocation: Invocation, session: Session) -> Screen:
     """Show the nodes' releases and the next step of a rolling upgrade. Changes nothing."""
-    reply = session.call("Upkeep", "update")
+    reply = session.call(api.upkeep.update())
     rows = render.RELEASES.lines(
         (each["name"], each["runs"] or "?", each["installed"] or "?") for each in reply["nodes"]
     )
@@ -130,7 +131,7 @@ def testnotification(invocation: Invocation, session: Session) -> Screen:
     if not session.has_impact:
         message = "The answering node runs an earlier release, which cannot send a test notification; upgrade it first."
         raise CommandFailed(50, message, "not-supported")
-    reply = session.call("Upkeep", "test_notification")
+    reply = session.call(api.upkeep.test_notification())
     lines = [f"Test notification from {reply['node']}:"]
     for each in reply["channels"]:
         lines.append(f"  {each['setting']:<14} {'delivered' if each['delivered'] else 'failed: ' + each['error']}")
@@ -141,7 +142,7 @@ def testnotification(invocation: Invocation, session: Session) -> Screen:
 
 def outcome(invocation: Invocation, session: Session) -> Screen:
     """Look up a change whose answer was lost, and exit as its command would have."""
-    reply = session.call("Upkeep", "outcome", invocation.argument("outcome"))
+    reply = session.call(api.upkeep.outcome(invocation.argument("outcome") or ""))
     if not reply["known"]:
         raise CommandFailed(
             NOT_FOUND, f"The request is not among the last {reply['among']} that the cluster decided.", "not-known"

@@ -7,6 +7,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
 from cluster_cli.commands import common
 from cluster_cli.session import Session, WaitState
 
@@ -18,16 +19,16 @@ ASSIGNMENTS_MAX: Final = 2
 
 def ready_target(session: Session, group: str) -> str | None:
     """Return the node for a move that names none, or None if all nodes are ready and the coordinator can choose."""
-    return (session.call("Node", "best_target", group) or None) if session.has_impact else None
+    return (session.call(api.node.best_target(group)) or None) if session.has_impact else None
 
 
 def drain_plan(session: Session, node: str) -> Mapping[str, Any]:
     """Check the other nodes for the node's groups; see ``Node.drain_plan``. An earlier release checks nothing."""
     if session.has_impact:
-        plan: Mapping[str, Any] = session.call("Node", "drain_plan", node)
+        plan: Mapping[str, Any] = session.call(api.node.drain_plan(node))
         return plan
-    stay = session.call("Node", "stuck", node)
-    groups = (one for row in session.call("Group", "status", None, node) for one in row["instances"] or (row,))
+    stay = session.call(api.node.stuck(node))
+    groups = (one for row in session.call(api.group.status(None, node)) for one in row["instances"] or (row,))
     moving = [one["name"] for one in groups if one["wanted"] and not one["instance_of"]]
     staying = {one["group"] for one in stay}
     return {"avoid": {}, "stay": stay, "moves": [name for name in moving if name not in staying], "unchecked": []}
@@ -53,16 +54,16 @@ def wait_until_online(session: Session, groups: Sequence[str], limit_s: float | 
 
 def online_dependents(session: Session, groups: Sequence[str]) -> list[str]:
     """Return the online groups and instances that a stop of these groups can interrupt."""
-    rows = session.call("Group", "firm_dependents", list(groups)) if session.has_impact else ()
+    rows = session.call(api.group.firm_dependents(list(groups))) if session.has_impact else ()
     return [each["name"] for each in rows if each["state"] == "Online"]
 
 
 def rows_of(session: Session, groups: Sequence[str]) -> list[Mapping[str, Any]]:
     """Return the status of those groups and instances that still exist."""
     if len(groups) == 1:
-        return list(session.call("Group", "status", groups[0]))
+        return list(session.call(api.group.status(groups[0])))
     wanted = set(groups)
-    every = (one for row in session.call("Group", "status") for one in (row, *row["instances"]))
+    every = (one for row in session.call(api.group.status()) for one in (row, *row["instances"]))
     return [one for one in every if one["name"] in wanted]
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc import api
+from clussvc.api.owners import Owner
 from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
@@ -25,13 +27,13 @@ def run(invocation: Invocation, session: Session) -> Screen:
             subject = f"network '{screen.data[0]['name']}'" if name else "all available networks"
             return Screen(text=render.titled(f"Listing status for {subject}:", [screen.text]), data=screen.data)
         case "listinterfaces":
-            found = session.call("Network", "interfaces", name)
+            found = session.call(api.network.interfaces(name))
             subject = f"network interfaces on network '{name}'" if name else "all network interfaces"
             return _interfaces(session, subject, found)
         case "properties" | "privproperties":
             return common.properties(invocation, session, "network")
         case "rename":
-            session.change("Network", "rename", name, action.argument)
+            session.change(api.network.rename(name or "", action.argument or ""))
             return _table(session, action.argument)
     raise CommandFailed(87, f"/{action.name} is not supported by 'cluster network'.", "bad-argument")
 
@@ -40,9 +42,9 @@ def _net_interface(invocation: Invocation, session: Session) -> Screen:
     node, network = invocation.argument("node"), invocation.argument("network")
     action, which = invocation.action, "properties" if invocation.has("properties") else "private"
     if action.assignments or action.names:
-        return common.change(action, session, "NetInterface", (node, network), private=which == "private")
+        return common.change(action, session, Owner("netinterface", (node, network)), private=which == "private")
     if action.name != "status":
-        lines = session.call("NetInterface", which, node, network)
+        lines = session.call(Owner("netinterface", (node, network)).properties(private=which == "private"))
         title = f"Listing properties for {_describe_selection(node, network)}:"
         return Screen(text=render.titled(title, render.property_lines("netinterface", lines, "")), data=lines)
     return interfaces(session, node, network)
@@ -51,7 +53,7 @@ def _net_interface(invocation: Invocation, session: Session) -> Screen:
 def interfaces(session: Session, node: str | None, network: str | None = None) -> Screen:
     """Show the interfaces of one node, of one network, or all."""
     return _interfaces(
-        session, _describe_selection(node, network), session.call("NetInterface", "status", node, network)
+        session, _describe_selection(node, network), session.call(api.net_interface.status(node, network))
     )
 
 
@@ -72,6 +74,6 @@ def _interfaces(session: Session, subject: str, found: list[dict[str, Any]]) -> 
 
 
 def _table(session: Session, name: str | None) -> Screen:
-    networks = session.call("Network", "status", name)
+    networks = session.call(api.network.status(name))
     lines = render.NETWORKS.lines((one["name"], one["state"]) for one in networks)
     return Screen(text="\n".join(lines), data=networks)

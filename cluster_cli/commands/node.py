@@ -9,6 +9,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
+from clussvc import api
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
 from cluster_cli.commands import common, maintenance, moving, network
@@ -36,12 +37,12 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _drain(invocation, session)
         case "pause":
             session.progress(f"Pausing node '{_node_name(session, name)}'...\n")
-            session.change("Node", "pause", name)
+            session.change(api.node.pause(name))
             return _table(session, _node_name(session, name))
         case "resume":
             session.progress(f"Resuming node '{_node_name(session, name)}'...\n")
             _wait_for_drain(invocation, session)
-            session.change("Node", "resume", name)
+            session.change(api.node.resume(name))
             return _table(session, _node_name(session, name))
         case "hold":
             return maintenance.hold(invocation, session)
@@ -54,19 +55,19 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "evict":
             known = _node_name(session, name)
             session.progress(f"Evicting node '{known}'...")
-            session.change("Node", "evict", known)
+            session.change(api.node.evict(known))
             return common.done(f"Node '{known}' will leave the cluster as soon as the nodes that are up agree.")
         case "forcecleanup":
             return _force_cleanup(invocation, session)
         case "confirmdown":
-            session.change("Node", "confirm_down", name)
+            session.change(api.node.confirm_down(name or ""))
             return _table(session, name)
         case "fence":
             session.progress(f"Fencing node '{_node_name(session, name)}'...\n")
-            session.change("Node", "fence", name)
+            session.change(api.node.fence(name or ""))
             return _table(session, name)
         case "clearquarantine":
-            session.change("Node", "clear_quarantine", name)
+            session.change(api.node.clear_quarantine(name or ""))
             return _table(session, name)
         case "attributes" | "setattribute" | "deleteattribute":
             return _attributes(invocation, session)
@@ -93,11 +94,11 @@ def status(session: Session, name: str | None) -> Screen:
 
 def _node_name(session: Session, name: str | None) -> str:
     """Return the given node name, or else that of the answering node."""
-    return name or str(session.call("Node", "local")["name"])
+    return name or str(session.call(api.node.local())["name"])
 
 
 def _table(session: Session, name: str | None) -> Screen:
-    nodes = session.call("Node", "status", name)
+    nodes = session.call(api.node.status(name))
     lines = render.NODES.lines((node["name"], node["id"], node["state"]) for node in nodes)
     return Screen(text="\n".join(lines), data=nodes)
 
@@ -113,9 +114,9 @@ def _drain(invocation: Invocation, session: Session) -> Screen:
     for sentence in () if session.whatif else plan["unchecked"]:
         session.note(sentence)
     if plan["avoid"]:
-        session.change("Node", "drain_avoiding", name, plan["avoid"])
+        session.change(api.node.drain_avoiding(name, plan["avoid"]))
     else:
-        session.change("Node", "drain", name)
+        session.change(api.node.drain(name))
     if not invocation.has("wait"):
         return _table(session, name)
     return common.with_outcome(*_drain_outcome(session, name, plan, limit_s), _table(session, name))
@@ -132,7 +133,7 @@ def _drain_outcome(
         progress, reason = moving.wait_until_online(session, plan["moves"], left_s)
     if progress is not WaitState.DONE:
         return progress, reason
-    source = common.single(session.call("Node", "status", name))["name"]
+    source = common.single(session.call(api.node.status(name)))["name"]
     rows = moving.rows_of(session, plan["moves"]) if plan["moves"] else []
     problems = [
         *(
@@ -148,20 +149,20 @@ def _drain_outcome(
 def _wait_for_drain(invocation: Invocation, session: Session) -> None:
     """Give a drain time to finish. Below functional level 3, a group that is still leaving would not come back."""
     name = _node_name(session, invocation.name)
-    if session.call("Cluster", "version").get("level", 0) < 3 and session.call("Node", "status", name)[0].get(
+    if session.call(api.cluster.version()).get("level", 0) < 3 and session.call(api.node.status(name))[0].get(
         "drained"
     ):
         common.wait_for_outcome(session, "node drain", name, common.wait_timeout(invocation, DRAIN_S))
 
 
 def _stop(invocation: Invocation, session: Session) -> Screen:
-    local = str(session.call("Node", "local")["name"])
+    local = str(session.call(api.node.local())["name"])
     name = invocation.name or local
     session.progress(f"Stopping the cluster service on node '{name}'...\n")
     if session.has_impact and (avoid := moving.drain_plan(session, name)["avoid"]):
-        session.change("Node", "stop_avoiding", name, avoid)
+        session.change(api.node.stop_avoiding(name, avoid))
     else:
-        session.change("Node", "stop", name)
+        session.change(api.node.stop(name))
     if not invocation.has("wait"):
         return common.done(f"Node '{name}' is moving its groups away and will then stop its cluster service.")
     mine = name.casefold() == local.casefold()
@@ -181,7 +182,7 @@ def _start(invocation: Invocation, session: Session) -> Screen:
     name = invocation.name
     here = {socket.gethostname().casefold(), socket.gethostname().split(".")[0].casefold()}
     try:
-        running = str(session.call("Node", "local")["name"])
+        running = str(session.call(api.node.local())["name"])
     except ClusterError as problem:
         if problem.code != "service-not-running":
             raise
@@ -201,7 +202,7 @@ def _start(invocation: Invocation, session: Session) -> Screen:
 
     def poll() -> tuple[WaitState, str]:
         try:
-            node = session.call("Node", "local")
+            node = session.call(api.node.local())
         except ClusterError as problem:
             if problem.code not in ("connection-lost", "service-not-running"):
                 raise
@@ -233,7 +234,7 @@ def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
             "clean-elsewhere",
         )
     try:
-        running = str(session.call("Node", "local")["name"])
+        running = str(session.call(api.node.local())["name"])
     except ClusterError as problem:
         if problem.code not in ("service-not-running", "connection-lost"):
             raise
@@ -262,8 +263,8 @@ def _attributes(invocation: Invocation, session: Session) -> Screen:
     if action.name != "attributes":
         values = _attribute_values(action.argument or "", delete=action.name == "deleteattribute")
         session.refuse_unconfirmed_risks()
-        session.change("Node", "set_attributes", node, values, transient=invocation.has("transient"))
-    rows = session.call("Node", "attributes", node)
+        session.change(api.node.set_attributes(node or "", values, transient=invocation.has("transient")))
+    rows = session.call(api.node.attributes(node))
     table = render.Table(
         columns=tuple(render.Column(header=key.capitalize(), width=width) for key, width in ATTRIBUTE_WIDTHS.items())
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import json
 
+from clussvc import api
 from clussvc.admin.client import certificate_folder
 from clussvc.global_update.checks.names import check_name
 from clussvc.insight.candidates import SUBNET_SEPARATOR
@@ -62,7 +63,7 @@ def add(invocation: Invocation, session: Session) -> Screen:
     session.wait(lambda: WaitState.DONE if _subnets(session) else WaitState.PENDING, SUBNETS_WITHIN_S)
     if not (subnets := _subnets(session)):
         raise CommandFailed(87, "The cluster's subnets are not known; add the machines with /join.", "bad-argument")
-    found = _validated(invocation, session, session.call("Cluster", "version")["cluster"], subnets)
+    found = _validated(invocation, session, session.call(api.cluster.version())["cluster"], subnets)
     if len(found.networks) != len(subnets):
         raise CommandFailed(
             87, f"Each machine needs an address in {', '.join(subnets)}; or use /join there.", "bad-argument"
@@ -71,7 +72,7 @@ def add(invocation: Invocation, session: Session) -> Screen:
 
 
 def _subnets(session: Session) -> tuple[str, ...]:
-    networks = [each for each in session.call("Network", "status") if each["address"]]
+    networks = [each for each in session.call(api.network.status()) if each["address"]]
     # Nodes of earlier releases report only one subnet for each network.
     return tuple(
         SUBNET_SEPARATOR.join(each.get("subnets") or [str(ipaddress.ip_network(f"{each['address']}/{each['mask']}"))])
@@ -98,7 +99,7 @@ def _join(session: Session, found: Survey, hosts: dict[str, str]) -> Screen:
         session.progress(f"Adding {name}...")
         add_command, rest = f"cluster {session.target or '.'} /addnodes /nodes:", [*hosts.values()][at:]
         try:
-            token = session.call("Cluster", "make_join_token", name, 600)
+            token = session.call(api.cluster.make_join_token(name, 600))
             ssh.run(host, "clussvc", "join", "-", *found.node_arguments(name), stdin_text=token)
         except CommandFailed as failed:
             raise _with_advice(failed, f"Fix that, then continue with: {add_command}{','.join(rest)}") from failed
@@ -125,7 +126,7 @@ def _with_advice(failed: CommandFailed, advice: str) -> CommandFailed:
 
 def _wait_up(session: Session, name: str) -> None:
     def poll() -> WaitState:
-        up = any((each["name"], each["state"]) == (name, "Up") for each in session.call("Node", "status"))
+        up = any((each["name"], each["state"]) == (name, "Up") for each in session.call(api.node.status()))
         return WaitState.DONE if up else WaitState.PENDING
 
     if session.wait(poll, UP_WITHIN_S) is not WaitState.DONE:

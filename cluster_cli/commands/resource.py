@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from clussvc import api
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.failures import FAILS_ALONE, root_cause
 from cluster_cli import render
 from cluster_cli.commands import common
-from cluster_cli.grammar.syntax import Assignment, Invocation, split_list
+from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session
 
@@ -25,7 +28,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
     node = invocation.argument("node")
     selected = None if action.name == "create" else _selected(invocation, session)
     if node and action.name in ("online", "offline", "fail"):
-        name = session.call("Resource", "instance", name, node)
+        name = session.call(api.resource.instance(name, node))
     argument = action.argument or ""
     match action.name:
         case "status":
@@ -36,10 +39,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _create(invocation, session, name)
         case "delete":
             session.progress(f"Deleting resource '{name}'...")
-            session.change("Resource", "delete", name)
+            session.change(api.resource.delete(name))
             return common.done("")
         case "rename":
-            session.change("Resource", "rename", name, argument)
+            session.change(api.resource.rename(name, argument))
             return _table(session, argument)
         case "moveto":
             session.progress(f"Moving resource '{name}' to group '{argument}'...\n")
@@ -52,7 +55,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _disable(invocation, session, name)
         case "fail":
             session.progress(f"Failing resource '{name}'...\n")
-            session.change("Resource", "fail", name)
+            session.change(api.resource.fail(name))
             return _table(session, name)
         case "maintenance":
             return _set_maintenance(session, name, argument or "on")
@@ -77,7 +80,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
     raise CommandFailed(87, f"/{action.name} is not supported by 'cluster resource'.", "bad-argument")
 
 
-def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any]] | None:
+def _selected(invocation: Invocation, session: Session) -> Sequence[Mapping[str, Any]] | None:
     """Return the status rows that /group, /type and /node select, or None if no filter applies.
 
     Raises CommandFailed if the named resource has a different group or type.
@@ -86,10 +89,10 @@ def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any
     if not (group or type_ or (node and invocation.action.name.endswith("properties"))):
         return None
     wanted = {
-        "group": group and common.single(session.call("Group", "status", group))["name"],
-        "type": type_ and common.single(session.call("ResourceType", "types", type_))["name"],
+        "group": group and common.single(session.call(api.group.status(group)))["name"],
+        "type": type_ and common.single(session.call(api.resource_type.types(type_)))["name"],
     }
-    rows: list[Mapping[str, Any]] = session.call("Resource", "status", invocation.name, node)
+    rows = session.call(api.resource.status(invocation.name, node))
     for key, value in wanted.items():
         if value and invocation.name and rows and rows[0][key] != value:
             problem = f"Resource '{rows[0]['name']}' has the {key} '{rows[0][key]}', not '{value}'"
@@ -100,7 +103,7 @@ def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any
 
 def _enable(session: Session, name: str) -> Screen:
     session.require_level_2_release()
-    session.change("Resource", "enable", name)
+    session.change(api.resource.enable(name))
     screen = _table(session, name)
     if not screen.data[0]["persistent"]:
         session.advise(
@@ -114,48 +117,50 @@ def _disable(invocation: Invocation, session: Session, name: str) -> Screen:
     session.refuse_unconfirmed_risks()
     limit_s = common.wait_timeout(invocation, WAIT_S)
     session.progress(f"Disabling resource '{name}'...\n")
-    session.change("Resource", "disable", name)
+    session.change(api.resource.disable(name))
     return common.wait_and_show(session, "resource offline", name, lambda: _table(session, name), limit_s)
 
 
 def _change_dependency(session: Session, name: str, provider: str, *, add: bool) -> Screen:
-    _confirm_subnets(session, [("Resource", "add_dependency" if add else "remove_dependency", name, provider)])
+    _confirm_subnets(
+        session, [(api.resource.add_dependency if add else api.resource.remove_dependency)(name, provider)]
+    )
     if add:
         session.progress(f"Making resource '{name}' depend on resource '{provider}'...\n")
-        session.change("Resource", "add_dependency", name, provider)
+        session.change(api.resource.add_dependency(name, provider))
     else:
         session.progress(f"Removing the dependency of resource '{name}' on resource '{provider}'...\n")
-        session.change("Resource", "remove_dependency", name, provider)
+        session.change(api.resource.remove_dependency(name, provider))
     return _dependencies(session, name)
 
 
-def _confirm_subnets(session: Session, changes: Sequence[Sequence[str]]) -> None:
+def _confirm_subnets(session: Session, changes: Sequence[Change]) -> None:
     """Require a confirmation if these dependency changes take nodes away from a multi-subnet group."""
     if changes and not session.whatif:
         session.refuse_unconfirmed_risks()
-        session.assess([(*each, {}) for each in changes], only="subnet-dependency")
+        session.assess(changes, only="subnet-dependency")
 
 
 def _change_owner(session: Session, name: str, node: str, *, add: bool) -> Screen:
     if add and node == "*":
-        session.change("Resource", "set_all_owners", name)
-    elif add and node.casefold() in map(str.casefold, session.call("Resource", "owners", name)):
+        session.change(api.resource.set_all_owners(name))
+    elif add and node.casefold() in map(str.casefold, session.call(api.resource.owners(name))):
         session.note(f"Node {node} is already a possible owner of '{name}'.")
     else:
-        session.change("Resource", "add_owner" if add else "remove_owner", name, node)
+        session.change((api.resource.add_owner if add else api.resource.remove_owner)(name, node))
     return _owners(session, name)
 
 
 def _change_checkpoints(session: Session, name: str, doing: str, paths: str) -> Screen:
     secret = "crypto" in doing
     if doing.startswith(("add", "remove")):
-        method = "add_checkpoints" if doing.startswith("add") else "remove_checkpoints"
-        session.change("Resource", method, name, list(split_list(paths)), secret)
+        change = api.resource.add_checkpoints if doing.startswith("add") else api.resource.remove_checkpoints
+        session.change(change(name, list(split_list(paths)), secret))
     return _checkpoints(session, name, secret=secret)
 
 
 def status(
-    session: Session, name: str | None, node: str | None, selected: list[Mapping[str, Any]] | None = None
+    session: Session, name: str | None, node: str | None, selected: Sequence[Mapping[str, Any]] | None = None
 ) -> Screen:
     """Show the status table, limited to the ``selected`` rows if they are given."""
     screen = (
@@ -189,7 +194,7 @@ def status(
 
 def _note_replicas(session: Session, replicas: Sequence[Mapping[str, Any]]) -> None:
     """Add a note with each replica's last report. The text of a node that is down is outdated, and is left out."""
-    down = {each["name"] for each in session.call("Node", "status") if each["state"] == "Down"}
+    down = {each["name"] for each in session.call(api.node.status()) if each["state"] == "Down"}
     for each in replicas:
         text = each["words"] or f"has the promotion score {each['fitness']}"
         if each["words"] and each["node"] in down:
@@ -207,24 +212,26 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
     common_, private = invocation.find("properties"), invocation.find("privproperties")
     session.progress(f"Creating resource '{name}'...\n")
     session.change(
-        "Resource",
-        "create",
-        name,
-        type_,
-        group,
-        invocation.has("separate"),
-        common.wire_assignments(common_.assignments) if common_ else [],
-        common.wire_assignments(private.assignments) if private else [],
+        api.resource.create(
+            name,
+            type_,
+            group,
+            invocation.has("separate"),
+            list(common_.assignments) if common_ else [],
+            list(private.assignments) if private else [],
+        )
     )
     return _table(session, name)
 
 
 def _move(session: Session, name: str, group: str) -> Screen:
     """Move a resource, and list it with those that its dependencies take along."""
-    before = {one["name"]: one["group"] for one in session.call("Resource", "status")}
-    session.change("Resource", "move", name, group)
-    (named,) = session.call("Resource", "status", name)
-    moved = (one for one in session.call("Resource", "status") if before.get(one["name"], one["group"]) != one["group"])
+    before = {one["name"]: one["group"] for one in session.call(api.resource.status())}
+    session.change(api.resource.move(name, group))
+    (named,) = session.call(api.resource.status(name))
+    moved = (
+        one for one in session.call(api.resource.status()) if before.get(one["name"], one["group"]) != one["group"]
+    )
     rows = [named, *(one for one in moved if one["group"] == named["group"] and one["name"] != named["name"])]
     return Screen(text="\n".join(_lines(rows)), data=rows)
 
@@ -233,14 +240,14 @@ def _set_maintenance(session: Session, name: str, wanted: str) -> Screen:
     if wanted.casefold() not in ("on", "off"):
         raise CommandFailed(87, f"/maintenance takes 'on' or 'off', not '{wanted}'.", "bad-argument")
     value = str(int(wanted.casefold() == "on"))
-    mode = common.wire_assignments([Assignment(name="MaintenanceMode", text=value, parts=(value,))])
-    session.change("Resource", "set_properties", name, mode, [])
+    mode = [Assigned(name="MaintenanceMode", text=value, parts=(value,))]
+    session.change(api.resource.set_properties(name, mode, []))
     return status(session, name, None)
 
 
 def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -> Screen:
     """Force a promotion. If commits may be lost, refuse with an explanation unless ``confirmed`` (/yes) is set."""
-    (one,) = session.call("Resource", "status", name)
+    (one,) = session.call(api.resource.status(name))
     in_sync = one.get("in_step", [])
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
     if awaited and not confirmed:
@@ -282,7 +289,7 @@ def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -
             "backup there, or accept the loss, add /yes.",
             "may-lose-commits",
         )
-    session.change("Resource", "force_leader", name, node)
+    session.change(api.resource.force_leader(name, node))
     screen = status(session, name, None)
     if not session.whatif and screen.data[0]["state"] != "Online":
         session.note(f"The replica on {node} was chosen, and is promoted as soon as '{one['name']}' starts there.")
@@ -313,10 +320,10 @@ def _transition(invocation: Invocation, session: Session, name: str) -> Screen:
     wanted = "Online" if invocation.action.name == "online" else "Offline"
     if wanted == "Online":
         session.progress(f"Bringing resource '{name}' online...\n")
-        session.change("Resource", "online", name)
+        session.change(api.resource.online(name))
     else:
         session.progress(f"Taking resource '{name}' offline...\n")
-        session.change("Resource", "offline", name)
+        session.change(api.resource.offline(name))
 
     return common.wait_and_show(
         session, f"resource {invocation.action.name}", name, lambda: _table(session, name), limit_s
@@ -328,23 +335,23 @@ def _set_dependencies(session: Session, name: str, expression: str) -> Screen:
         sets = parse_expression(expression)
     except ClusterError as error:
         raise CommandFailed(87, error.message, error.code) from error
-    wanted = {common.single(session.call("Resource", "status", one))["name"] for one in set().union(*sets)}
-    present = {each["name"] for each in session.call("Resource", "dependencies", name)}
-    steps = (("add_dependency", wanted - present), ("remove_dependency", present - wanted))
-    changes = [("Resource", method, name, each) for method, some in steps for each in sorted(some)]
+    wanted = {common.single(session.call(api.resource.status(one)))["name"] for one in set().union(*sets)}
+    present = {each["name"] for each in session.call(api.resource.dependencies(name))}
+    steps = ((api.resource.add_dependency, wanted - present), (api.resource.remove_dependency, present - wanted))
+    changes = [change(name, each) for change, some in steps for each in sorted(some)]
     if sets[1:] or _alternatives(session, name):
-        changes.append(("Resource", "set_alternatives", name, expression))
+        changes.append(api.resource.set_alternatives(name, expression))
     _confirm_subnets(session, changes)
     session.change_many(changes)
     return _dependencies(session, name)
 
 
 def _alternatives(session: Session, name: str) -> str:
-    return str(session.call("Resource", "status", name)[0].get("alternatives", ""))
+    return str(session.call(api.resource.status(name))[0].get("alternatives", ""))
 
 
 def _dependencies(session: Session, name: str) -> Screen:
-    providers = session.call("Resource", "dependencies", name)
+    providers = session.call(api.resource.dependencies(name))
     lines = [
         *_lines(providers),
         *(["", f"Dependency expression: {either}"] if (either := _alternatives(session, name)) else []),
@@ -353,13 +360,13 @@ def _dependencies(session: Session, name: str) -> Screen:
 
 
 def _owners(session: Session, name: str) -> Screen:
-    owners = session.call("Resource", "owners", name)
+    owners = session.call(api.resource.owners(name))
     lines = render.owner_lines("Possible Owner Nodes", owners)
     return Screen(text=render.titled(f"Listing possible owners for resource '{name}':", lines), data=owners)
 
 
 def _checkpoints(session: Session, name: str, *, secret: bool) -> Screen:
-    found = session.call("Resource", "checkpoints", name, secret)
+    found = session.call(api.resource.checkpoints(name, secret))
     lines = render.CHECKPOINTS.lines((each["path"], each["node"] or "-", each["bytes"]) for each in found)
     lines = [*lines, *(f"Warning: {each['problem']}." for each in found if each.get("problem"))]
     kind = "keys" if secret else "files and directories"
@@ -367,7 +374,7 @@ def _checkpoints(session: Session, name: str, *, secret: bool) -> Screen:
 
 
 def _table(session: Session, name: str | None, node: str | None = None) -> Screen:
-    resources = session.call("Resource", "status", name, node)
+    resources = session.call(api.resource.status(name, node))
     return Screen(text="\n".join(_lines(resources)), data=resources)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 
+from clussvc import api
 from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation, Option
@@ -25,20 +26,20 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "properties" | "privproperties":
             return common.properties(invocation, session, "resourcetype")
         case "listowners":
-            owners = session.call("ResourceType", "owners", name)
+            owners = session.call(api.resource_type.owners(name))
             lines = render.owner_lines("Possible Owner Nodes", owners)
             title = f"Listing possible owners for resource type '{name}':"
             return Screen(text=render.titled(title, lines), data=owners)
         case "create":
-            intervals = [_interval(invocation, each) for each in ("looksalive", "isalive")]
+            intervals = _interval(invocation, "looksalive"), _interval(invocation, "isalive")
             if invocation.has("dllname"):
                 session.note("A resource type is found by its name, so /dllname was not needed.")
             session.progress(f"Creating resource type '{name}'...\n")
-            session.change("ResourceType", "create", name, *intervals, invocation.argument("type") or "")
+            session.change(api.resource_type.create(name, *intervals, invocation.argument("type") or ""))
             return _list(session, name)
         case "delete":
             session.progress(f"Deleting resource type '{name}'...")
-            session.change("ResourceType", "delete", name)
+            session.change(api.resource_type.delete(name))
             return common.done("")
         case "check":
             return _test_resource(session, name, action)
@@ -66,7 +67,7 @@ def _interval(invocation: Invocation, option: str) -> int | None:
 
 
 def _list(session: Session, name: str | None) -> Screen:
-    types = session.call("ResourceType", "types", name)
+    types = session.call(api.resource_type.types(name))
     lines = render.RESOURCE_TYPES.lines((one["name"], one["class"], one["description"]) for one in types)
     aliases = [f"{alias} is an alias of {one['name']}." for one in types for alias in one.get("aliases", ())]
     notes = [*aliases, *(f"Can be suspended: {one['suspension']}" for one in types if one.get("suspension"))]
@@ -76,7 +77,7 @@ def _list(session: Session, name: str | None) -> Screen:
 
 
 def _properties(session: Session, name: str | None) -> Screen:
-    types = session.call("ResourceType", "types", name)
+    types = session.call(api.resource_type.types(name))
     lines = [
         # Nodes of release 0.1.0 report no type version, and cannot set type properties.
         {

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from clussvc import api
 from cluster_cli import render
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
@@ -13,14 +14,14 @@ from cluster_cli.session import CommandFailed, Session
 
 def run(invocation: Invocation, session: Session) -> Screen:
     """List the sessions on all nodes, or end some."""
-    if session.call("Cluster", "version").get("level_max", 0) < 2:
+    if session.call(api.cluster.version()).get("level_max", 0) < 2:
         raise CommandFailed(
             50, "The answering node runs an earlier release, which cannot list sessions.", "not-supported"
         )
     which = invocation.argument("endsession")
     if which is None:
-        return _screen(session, "Listing the console sessions:", session.call("Upkeep", "sessions"))
-    found = session.call("Upkeep", "end_sessions", which, session.reason)
+        return _screen(session, "Listing the console sessions:", session.call(api.upkeep.sessions()))
+    found = session.call(api.upkeep.end_sessions(which, session.reason))
     screen = _screen(session, "These console sessions were ended:", found)
     if not found["sessions"]:
         raise CommandFailed(

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any, Final
 
+from clussvc import api
 from cluster_cli import render
 from cluster_cli.commands.insight import amount_argument
 from cluster_cli.commands.moving import online_dependents
@@ -33,7 +34,7 @@ REPORT: Final = Table(
 def run(invocation: Invocation, session: Session) -> Screen:
     """Run every step at least once, and repeat whole rounds until the time is up."""
     seconds = amount_argument(invocation, "seconds", "s", 60 * amount_argument(invocation, "minutes", "min", 1))
-    groups = [session.call("Group", "status", name)[0] for name in invocation.args]
+    groups = [session.call(api.group.status(name))[0] for name in invocation.args]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
         raise CommandFailed(
             87, "Name online groups, or online instances of parallel groups: cluster stress WEB", "bad-argument"
@@ -57,7 +58,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             problem = f"{group}, {step}: {reason}"
         else:
             took[group, step].append(time.monotonic() - began_s)
-            session.change("Group", "clear_failures", group)
+            session.change(api.group.clear_failures(group))
     rows = [(*key, len(s), f"{statistics.median(s):.2f} s", f"{max(s):.2f} s") for key, s in took.items()]
     data = {"steps": [{"group": g, "step": step, "seconds": s} for (g, step), s in took.items()], "trouble": problem}
     text = render.titled(
@@ -67,17 +68,17 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def _steps(session: Session, group: str, original: str) -> Iterator[tuple[str, Any]]:
-    for resource in session.call("Insight", "dependencies", group):
+    for resource in session.call(api.insight.dependencies(group)):
         yield f"fail {resource['name']}", partial(_fail, session, resource["name"])
     yield "offline and online", partial(_restart, session, group)
-    able = [each["node"] for each in session.call("Group", "explain", group)["candidates"] if each["able"]]
+    able = [each["node"] for each in session.call(api.group.explain(group))["candidates"] if each["able"]]
     for node in (*(each for each in able if each != original), original):
         yield f"move to {node}", partial(_move, session, group, node)
 
 
 def _fail(session: Session, resource: str) -> str:
-    cursor, until_s = session.call("EventStream", "newest", 1)["cursor"], time.monotonic() + STEP_TIMEOUT_S
-    session.change("Resource", "fail", resource)
+    cursor, until_s = session.call(api.event_stream.newest(1))["cursor"], time.monotonic() + STEP_TIMEOUT_S
+    session.change(api.resource.fail(resource))
     while time.monotonic() < until_s:
         events, cursor = session.client.events(
             cursor, wait_ms=5_000, only={"object": resource, "kind": "resource.failed"}
@@ -88,17 +89,17 @@ def _fail(session: Session, resource: str) -> str:
 
 
 def _restart(session: Session, group: str) -> str:
-    session.change("Group", "offline", group)
+    session.change(api.group.offline(group))
     try:
         return _wait_for_success(session, "group offline", group)
     finally:
         session.close()  # After Ctrl-C an answer may still be in flight.
-        session.change("Group", "online", group)
+        session.change(api.group.online(group))
 
 
 def _move(session: Session, group: str, node: str) -> str:
-    session.change("Group", "move", group, node)
-    reason, there = _wait_for_success(session, "group move", group), session.call("Group", "status", group)[0]["node"]
+    session.change(api.group.move(group, node))
+    reason, there = _wait_for_success(session, "group move", group), session.call(api.group.status(group))[0]["node"]
     return reason or ("" if there == node else f"it did not stay there, and is on {there}")
 
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc import api
 from clussvc.model.service_log.lines import format_time
 from cluster_cli import documents, drawings
 from cluster_cli.commands.insight import time_argument
@@ -29,9 +30,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
         title, found = "Validation", survey(invocation, invocation.cluster or "").findings
     elif invocation.object == "validate":
-        title, found = "Validation", session.call("Insight", "validate", list(invocation.args))
+        title, found = "Validation", session.call(api.insight.validate(list(invocation.args)))
     else:
-        title, found = "Diagnosis", session.call("Insight", "diagnose", time_argument(invocation, "since"))
+        title, found = "Diagnosis", session.call(api.insight.diagnose(time_argument(invocation, "since")))
     if file := invocation.argument("report"):
         documents.write(
             file,
@@ -64,9 +65,9 @@ def summary(found: Rows) -> str:
 
 def report_page(session: Session, title: str, found: Rows) -> str:
     """Return an HTML report with the findings and diagrams of the cluster."""
-    status, resources = session.call("Cluster", "status"), session.call("Insight", "dependencies")
+    status, resources = session.call(api.cluster.status()), session.call(api.insight.dependencies())
     pictures = {
-        "Networks": drawings.networks(session.call("NetInterface", "status")),
+        "Networks": drawings.networks(session.call(api.net_interface.status())),
         "Disks": drawings.disks(resources),
     }
     for group, own in itertools.groupby(sorted(resources, key=lambda one: one["group"]), lambda one: one["group"]):

@@ -5,20 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
+from clussvc.api.owners import Owner
+from clussvc.api.requests import Query, R
 from clussvc.model.errors import ClusterError
 from cluster_cli.session import CommandFailed
 
 TIMEOUT_S: Final = 1.0
 
-_SERVED: Final = {
-    "cluster": "Cluster",
-    "node": "Node",
-    "group": "Group",
-    "resource": "Resource",
-    "network": "Network",
-    "fence": "Fence",
-}
+_SERVED: Final = ("cluster", "node", "group", "resource", "network", "fence")
 _SYNONYMS: Final = {"device": "fence", "resourcetype": "type"}
 _PATHS: Final = ("file", "directory", "path", "place")
 
@@ -39,12 +35,12 @@ class Names:
         if self._client is not None:
             self._client.close()
 
-    def _query(self, object_: str, method: str, *args: str) -> list[Any]:
+    def _query(self, query: Query[list[R]]) -> list[R]:
         try:
             self._client = self._client or connect(
                 self.target, socket_path=self._socket_path, call_timeout_s=TIMEOUT_S, plain=True
             )
-            return list(self._client.call(object_, method, *args))
+            return self._client.send(query)
         except (ClusterError, CommandRefused, AttributeError):  # An earlier release lacks some methods.
             return []
 
@@ -64,11 +60,11 @@ class Names:
 
             return [*COMPONENTS, "off"]
         if kind in _SERVED and kind != "cluster":
-            return [each["name"] for each in self._query(_SERVED[kind], "status")]
+            return [each["name"] for each in self._query(Owner(kind).status())]
         return []
 
     def _types(self) -> list[Any]:
-        return self._query("ResourceType", "types")
+        return self._query(api.resource_type.types())
 
     def common_properties(self, kind: str, *, writable: bool = True) -> list[str]:
         """Return the names of the common properties of a kind of object."""
@@ -81,9 +77,9 @@ class Names:
         from clussvc.model.user_input.known_settings import SETTINGS
 
         subject = () if kind == "cluster" else (name or "",)
-        present = self._query(_SERVED[kind], "private", *subject) if kind in _SERVED and all(subject) else []
+        present = self._query(Owner(kind, subject).properties(private=True)) if kind in _SERVED and all(subject) else []
         if kind == "resource" and name and not type_name:
-            type_name = next((each["type"] for each in self._query("Resource", "status", name)), None)
+            type_name = next((each["type"] for each in self._query(api.resource.status(name))), None)
         declared = (
             known
             for each in (self._types() if type_name else ())

@@ -6,7 +6,9 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import connect
+from clussvc.api.requests import Query
 from cluster_cli import drawings
 from cluster_cli.commands import validate
 from cluster_cli.console import allowed, commands, fields, log_search, nlb_control, transfers
@@ -29,11 +31,11 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
         session.client.always = {"behalf": [session_id, address]}
         match request:
             case {"leave": _}:
-                return session.call("Upkeep", "sign_out")
+                return session.call(api.upkeep.sign_out())
             case {"watch": [int(index), bool(holds_quorum), str(matching)]}:
                 return _watch(session, index, holds_quorum, matching)
             case {"ask": [str(object_), str(method), *arguments]} if allowed.is_query(object_, method):
-                return session.call(object_, method, *arguments)
+                return session.call(Query(object_, method, tuple(arguments), {}))
             case {"download": _}:
                 return transfers.download(session, request)
             case {"upload": _}:
@@ -51,9 +53,9 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
             case {"group": str(name)}:
                 return _group(session, name)
             case {"drawing": "disks"}:
-                return drawings.disks(session.call("Insight", "dependencies"))
+                return drawings.disks(session.call(api.insight.dependencies()))
             case {"file": "report"}:
-                found = [*session.call("Insight", "diagnose"), *session.call("Insight", "validate")]
+                found = [*session.call(api.insight.diagnose()), *session.call(api.insight.validate())]
                 return validate.report_page(session, "Report", found)
         raise CommandFailed(87, "The console does not know this request; reload the page.", "bad-argument")
     finally:
@@ -62,13 +64,13 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
 
 def _watch(session: Session, index: int, holds_quorum: bool, matching: str) -> dict[str, Any]:
     """Wait for a change, or for a few seconds, and return the cluster's status and health."""
-    cluster, start_s = session.call("Cluster", "next_status", index, holds_quorum), time.monotonic()
-    health = session.call("Insight", "health", GROUPS_SHOWN, matching)
+    cluster, start_s = session.call(api.cluster.next_status(index, holds_quorum)), time.monotonic()
+    health = session.call(api.insight.health(GROUPS_SHOWN, matching))
     return {"cluster": cluster, "health": health, "cost_ms": round(1000 * (time.monotonic() - start_s))}
 
 
 def _group(session: Session, name: str) -> dict[str, Any]:
     """Return a group's health, with a drawing of its dependencies."""
-    group = session.call("Group", "health", name)
+    group = session.call(api.group.health(name))
     rows = [{**each, "state": each["observed"], "needs": each["depends_on"]} for each in group["resources"]]
     return {**group, "drawing": drawings.dependencies(rows)}

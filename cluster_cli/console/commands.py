@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc.api.requests import Change
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
 from cluster_cli import render, secret_options
 from cluster_cli.commands import configuration
@@ -28,8 +29,8 @@ class PageSession(Session):
     shown: conflicts.Shown = ()
     collecting = False
 
-    def change(self, object_: str, method: str, *args: Any, **kwargs: Any) -> None:
-        super().change(object_, method, *args, *conflicts.expected_values(self.shown, object_, method, args), **kwargs)
+    def change(self, change: Change) -> None:
+        super().change(conflicts.with_expected_values(self.shown, change))
 
     def note(self, sentence: str) -> None:
         self._notes.append(sentence)
@@ -81,7 +82,7 @@ def reply(session: Session, screen: render.Screen, command: str) -> dict[str, An
 
 
 def _run_together(session: PageSession, commands: Sequence[Invocation]) -> render.Screen:
-    changes: list[Sequence[Any]] = []
+    changes: list[Change] = []
     whatif, session.whatif, session.collecting = session.whatif, True, True
     for command in commands:
         with contextlib.suppress(_Collected):
@@ -91,9 +92,7 @@ def _run_together(session: PageSession, commands: Sequence[Invocation]) -> rende
     if whatif:
         session.collected = changes
         return configuration.what_if(session)
-    if any(each[-1] for each in changes):
-        raise CommandFailed(87, "These commands cannot be made as one change; run them one by one.", "bad-argument")
-    session.change_many([each[:-1] for each in changes])
+    session.change_many(changes)
     return render.Screen(text="", data={"changed": True})
 
 

@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change, Query
 from clussvc.model.security.secrets import MASK
 from cluster_cli.console import allowed
 from cluster_cli.session import CommandFailed, Session
@@ -32,7 +34,7 @@ def require_unchanged(session: Session, shown: Shown) -> None:
         if not allowed.is_query(object_, method):
             raise CommandFailed(87, "The console does not know this request; reload the page.", "bad-argument")
         if ask not in answers:
-            answers[ask] = session.call(object_, method, *arguments)
+            answers[ask] = session.call(Query(object_, method, tuple(arguments), {}))
         present = _value(answers[ask], each.get("name"))
         if present != each["value"]:
             what = f"{each.get('name') or f'the {method}'} of {arguments[0] if arguments else 'the cluster'}"
@@ -47,17 +49,14 @@ def _value(answer: Any, name: str | None) -> Any:
     return [each["name"] if isinstance(each, dict) else each for each in answer]
 
 
-def expected_values(shown: Shown, object_: str, method: str, arguments: Sequence[Any]) -> tuple[Any, ...]:
-    """Return the additional arguments with which the service repeats the comparison for this change, if it can."""
-    if (object_, method) not in _COMPARED_BY_SERVICE:
-        return ()
-    name, assigned, reset = arguments
-    ask, touched = [object_, _COMPARED_BY_SERVICE[object_, method], name], [*(one["name"] for one in assigned), *reset]
+def with_expected_values(shown: Shown, change: Change) -> Change:
+    """Return the change with the arguments with which the service repeats the comparison, if it can."""
+    query = _COMPARED_BY_SERVICE.get((change.object, change.method))
+    if query is None:
+        return change
+    name, given, reset = change.args
+    ask, touched = [change.object, query, name], [*(one.name for one in given), *reset]
     own = [each for each in shown if each["ask"] == ask and each["name"] in touched and MASK not in str(each["value"])]
-    present = [_assignment(each["name"], each["value"]) for each in own if each["value"] is not None]
-    return (present, [each["name"] for each in own if each["value"] is None]) if own else ()
-
-
-def _assignment(name: str, value: object) -> dict[str, Any]:
-    parts = value if isinstance(value, list) else [str(value)]
-    return {"name": name, "text": ",".join(parts), "parts": parts}
+    present = [assigned(each["name"], each["value"]) for each in own if each["value"] is not None]
+    absent = [each["name"] for each in own if each["value"] is None]
+    return change._replace(args=(*change.args, present, absent)) if own else change

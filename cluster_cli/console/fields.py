@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final, Literal
 
+from clussvc import api
 from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
 from clussvc.model.user_input import units
@@ -102,9 +103,9 @@ def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]
     if kind == "template":
         return [_template(each) for each in templates.current_templates()]
     if kind == "type":
-        (declaration,) = session.call("ResourceType", "types", name)
+        (declaration,) = session.call(api.resource_type.types(name))
         return [asdict(private_field(each)) for each in declaration["private"]]
-    level = session.call("Cluster", "version")["level"]
+    level = session.call(api.cluster.version())["level"]
     editable = (each for each in PROPERTIES[kind] if not each.read_only and each.name not in _SET_BY_ACTIONS)
     return [asdict(common_field(each)) for each in editable if each.level <= level]
 

@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
 from cluster_cli.session import Session
@@ -30,10 +31,10 @@ def search(session: Session, request: Mapping[str, Any]) -> dict[str, Any]:
     found: list[LogLine] = []
     events: set[str] = set()
     matches, missing = 0, {}
-    for node in (each["name"] for each in session.call("Node", "status", request.get("node") or None)):
+    for node in (each["name"] for each in session.call(api.node.status(request.get("node") or None))):
         newest, skip = deque[LogLine](maxlen=LINES_MAX), 0
         for _ in range(PARTS_MAX):
-            reply = session.call("Insight", "log", node, since_ms, 2**53, skip)
+            reply = session.call(api.insight.log(node, since_ms, 2**53, skip))
             skip += len(reply.get("lines", ()))
             for line in parse_log_lines(node, reply):
                 if line.at_ms >= since_ms and line.level not in hidden and _contains(line, words):

@@ -10,6 +10,7 @@ from dataclasses import asdict
 from functools import cached_property
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.model.properties import PROPERTIES, find_property
 from clussvc.model.user_input import units
 from cluster_cli.console.fields import Field, common_field, private_field
@@ -78,5 +79,5 @@ class _FieldFinder:
     @cached_property
     def _declarations(self) -> dict[str, Any]:
         """The declared private properties of each resource, by its name."""
-        types = {each["name"]: each["private"] for each in self._session.call("ResourceType", "types")}
-        return {each["name"]: types.get(each["type"], ()) for each in self._session.call("Resource", "status")}
+        types = {each["name"]: each["private"] for each in self._session.call(api.resource_type.types())}
+        return {each["name"]: types.get(each["type"], ()) for each in self._session.call(api.resource.status())}

@@ -18,6 +18,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from cluster_cli.console import commands
@@ -61,7 +62,7 @@ def download(session: Session, request: Request) -> dict[str, Any]:
 def upload(session: Session, request: Request) -> dict[str, Any]:
     """Apply an uploaded export, or restore an uploaded backup. With ``whatif``, only preview it."""
     # Only administrators may make this process unpack and parse a large file.
-    session.call("Upkeep", "certificates")
+    session.call(api.upkeep.certificates())
     action = request["upload"]
     with _private_directory(session) as directory:
         path = directory / UPLOADED_NAMES[action]
@@ -80,7 +81,7 @@ def _certificate(session: Session, name: str, role: str, folder: Path) -> bytes:
     """Issue a client certificate, and return its files as a ZIP archive."""
     from cluster_cli.commands.certificates import save_certificate
 
-    save_certificate(session.call("Cluster", "make_admin_certificate", name, role), str(folder))
+    save_certificate(session.call(api.cluster.make_admin_certificate(name, role)), str(folder))
     with zipfile.ZipFile(content := io.BytesIO(), "w") as archive:
         for each in sorted(folder.iterdir()):
             archive.write(each, each.name)

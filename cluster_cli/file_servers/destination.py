@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc import api
 from clussvc.model.resources.mirrors import DISK_TYPES
 from cluster_cli import templates
 from cluster_cli.file_servers.plan import Destination, PlannedResource, Properties
@@ -27,8 +28,8 @@ def destination(invocation: Invocation, session: Session | None) -> Destination:
         raise CommandFailed(
             87, f"The mount point {given['mount']} must be a directory such as /srv/data.", "bad-argument"
         )
-    resources = session.call("Resource", "status") if session else []
-    groups = {each["name"].casefold(): each["name"] for each in session.call("Group", "status")} if session else {}
+    resources = session.call(api.resource.status()) if session else []
+    groups = {each["name"].casefold(): each["name"] for each in session.call(api.group.status())} if session else {}
     if session and invocation.has("group") and group.casefold() in groups and not given.keys() & {"address", "disk"}:
         group = groups[group.casefold()]
         own = [_existing(session, each["name"], each["type"]) for each in resources if each["group"] == group]
@@ -48,9 +49,13 @@ def _new(group: str, given: dict[str, str]) -> Destination:
         raise CommandFailed(87, f"Give one address. {remedy}", "bad-argument")
     changes = templates.find("file-server").resources_for(group, given)
     created = [
-        PlannedResource(name=each[2], type=each[3], private={one["name"]: one["text"] for one in each[-1]})
+        PlannedResource(
+            name=each.argument("name"),
+            type=each.argument("type"),
+            private={one.name: one.text for one in each.argument("private")},
+        )
         for each in changes
-        if each[:2] == ("Resource", "create") and each[3] in (*DISK_TYPES, *_ADDRESS_TYPES)
+        if each.is_a(api.resource.create) and each.argument("type") in (*DISK_TYPES, *_ADDRESS_TYPES)
     ]
     found = _in_existing(group, created, "")
     found.created, found.existing = created, None
@@ -60,9 +65,9 @@ def _new(group: str, given: dict[str, str]) -> Destination:
 def _existing(session: Session, name: str, type_: str) -> PlannedResource:
     private: Properties = {
         each["name"]: [*each["value"]] if isinstance(each["value"], list | tuple) else str(each["value"])
-        for each in session.call("Resource", "private", name)
+        for each in session.call(api.resource.private(name))
     }
-    needs = tuple(each["name"] for each in session.call("Resource", "dependencies", name))
+    needs = tuple(each["name"] for each in session.call(api.resource.dependencies(name)))
     return PlannedResource(name=name, type=type_, private=private, needs=needs)
 
 

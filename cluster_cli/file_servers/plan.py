@@ -7,6 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from clussvc import api
+from clussvc.api.arguments import Assigned, assigned
+from clussvc.api.requests import Change
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.user_input.text import normalize_name
@@ -74,14 +77,14 @@ class Plan:
         """What is left out. The import is complete if this is empty."""
         return self.findings.untranslated
 
-    def changes(self) -> Iterator[Sequence[Any]]:
+    def changes(self) -> Iterator[Change]:
         """Yield the changes that create everything, offline."""
         group = self.destination.group
         if self.resources and self.destination.existing is None:
-            yield "Group", "create", group, None
+            yield api.group.create(group, None)
         for each in self._created():
-            yield "Resource", "create", each.name, each.type, group, False, [], _assigned(each.private)
-            yield from (("Resource", "add_dependency", each.name, needed) for needed in each.needs)
+            yield api.resource.create(each.name, each.type, group, False, [], _assigned(each.private))
+            yield from (api.resource.add_dependency(each.name, needed) for needed in each.needs)
 
     def lines(self) -> Iterator[str]:
         """Yield a description of what would be created, and of what would not."""
@@ -137,7 +140,5 @@ def _masked(values: Mapping[str, str | list[str]]) -> Properties:
     }
 
 
-def _assigned(values: Mapping[str, str | list[str]]) -> list[dict[str, Any]]:
-    """Convert properties to the wire format of the API."""
-    lists = {name: [value] if isinstance(value, str) else value for name, value in values.items()}
-    return [{"name": name, "text": ",".join(parts), "parts": parts, "format": None} for name, parts in lists.items()]
+def _assigned(values: Mapping[str, str | list[str]]) -> list[Assigned]:
+    return [assigned(name, value) for name, value in values.items()]

@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from clussvc.api.arguments import Assigned
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from cluster_cli.grammar import modifiers
 from cluster_cli.grammar.objects import LATER_OBJECTS, OBJECT_KEYWORDS, OBJECTS
@@ -47,25 +48,12 @@ class SyntaxProblem(Exception):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Assignment:
-    """One ``Name=Value[,Value...][:Format]`` of a property list."""
-
-    name: str
-    text: str
-    """The value as one string, without enclosing quotes."""
-    parts: tuple[str, ...]
-    """The value as a list, for list properties."""
-    format: str | None = None
-    """The canonical name of the format if one was given."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Option:
     """A parsed option."""
 
     name: str
     argument: str | None = None
-    assignments: tuple[Assignment, ...] = ()
+    assignments: tuple[Assigned, ...] = ()
     names: tuple[str, ...] = ()
     """Bare property names, for ``/usedefault``."""
 
@@ -317,7 +305,7 @@ def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
             return Option(name=found.name, argument=value, assignments=values), taken + len(values)
 
 
-def _read_values(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Assignment, ...]:
+def _read_values(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Assigned, ...]:
     """Parse the ``name=value`` words at the start of ``rest``. The values are not split."""
     found = []
     for token in itertools.takewhile(lambda each: not is_option(each) and "=" in each, rest):
@@ -325,7 +313,7 @@ def _read_values(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Assignment, ...
         if not name.strip():
             raise SyntaxProblem(f"{token!r} has no name before the '='.", spec.name)
         text = without_quotes(value)
-        found.append(Assignment(name=name.strip().casefold(), text=text, parts=(text,)))
+        found.append(Assigned(name=name.strip().casefold(), text=text, parts=(text,)))
     return tuple(found)
 
 
@@ -365,7 +353,7 @@ def _joined(args: Sequence[str]) -> list[str]:
     return found
 
 
-def _assignment(token: str, object_: str) -> Assignment:
+def _assignment(token: str, object_: str) -> Assigned:
     name, _, value = token.partition("=")
     name = without_quotes(name.strip())
     if not name:
@@ -374,7 +362,7 @@ def _assignment(token: str, object_: str) -> Assignment:
     format_ = FORMATS.get(tail.casefold()) if colon else None
     if format_ is not None:
         value = head
-    return Assignment(name=name, text=without_quotes(value), parts=split_list(value), format=format_)
+    return Assigned(name=name, text=without_quotes(value), parts=split_list(value), format=format_)
 
 
 def split_list(text: str) -> tuple[str, ...]:
@@ -457,7 +445,7 @@ def _check_effects(spec: ObjectSpec, invocation: Invocation, problems: modifiers
                 errors.append(f"{empty} Nothing was done; give a value, or leave the colon out.")
         if option.name != action and not declared.modifier and (spec.name, option.name) not in _WITH_CREATE:
             errors.append(f"/create of a {spec.name} does not take /{option.name}; use a second command for it.")
-        values: dict[str, Assignment] = {}
+        values: dict[str, Assigned] = {}
         for each in option.assignments:
             if values.setdefault(each.name.casefold(), each).text != each.text:
                 errors.append(f"{each.name} was given twice with different values; give it once.")

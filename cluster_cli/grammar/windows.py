@@ -9,6 +9,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from clussvc import api
+from clussvc.api.requests import Query
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.grammar.syntax import Invocation, Option, split_list
 
@@ -50,7 +52,7 @@ _PREREQUISITES: Final = {"requiredns": {"dnsservers", "secureupdates"}, "require
 
 
 def without_windows_values(
-    invocation: Invocation, note: Callable[[str], None], query: Callable[..., Any]
+    invocation: Invocation, note: Callable[[str], None], query: Callable[[Query[Any]], Any]
 ) -> Invocation | None:
     """Return the command without the Windows-only private properties of its resource; None if nothing is left to do."""
     option = next((each for each in invocation.options if each.name == "privproperties"), None)
@@ -79,12 +81,12 @@ def without_windows_values(
     return replace(invocation, options=tuple(options))
 
 
-def _resource(invocation: Invocation, query: Callable[..., Any]) -> tuple[str, Mapping[str, object]]:
+def _resource(invocation: Invocation, query: Callable[[Query[Any]], Any]) -> tuple[str, Mapping[str, object]]:
     """Return the type of the command's resource, and its stored private properties by case-folded name."""
     if invocation.has("create"):
         return invocation.argument("type") or "", {}
-    stored = {row["name"].casefold(): row["value"] for row in query("Resource", "private", invocation.name)}
-    return query("Resource", "status", invocation.name)[0]["type"], stored
+    stored = {row["name"].casefold(): row["value"] for row in query(api.resource.private(invocation.name))}
+    return query(api.resource.status(invocation.name))[0]["type"], stored
 
 
 def without_windows_options(invocation: Invocation, note: Callable[[str], None]) -> Invocation | None:

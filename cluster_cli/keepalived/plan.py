@@ -8,6 +8,9 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Network, IPv6Network
 from typing import Any
 
+from clussvc import api
+from clussvc.api.arguments import Assigned, assigned
+from clussvc.api.requests import Change
 from clussvc.model.security.secrets import masked_text
 
 Properties = Mapping[str, str | list[str]]
@@ -86,17 +89,17 @@ class Plan:
         self._names.add(name.casefold())
         return name
 
-    def changes(self) -> Iterator[Sequence[Any]]:
+    def changes(self) -> Iterator[Change]:
         """Yield the changes that create everything, offline."""
         for group in self.groups:
-            yield "Group", "create", group.name, None
+            yield api.group.create(group.name, None)
             if group.common:
-                yield "Group", "set_properties", group.name, _assigned(group.common), []
+                yield api.group.set_properties(group.name, _assigned(group.common), [])
             for each in group.resources:
-                yield "Resource", "create", each.name, each.type, group.name, False, [], _assigned(each.private)
-                yield from (("Resource", "add_dependency", each.name, needed) for needed in each.needs)
+                yield api.resource.create(each.name, each.type, group.name, False, [], _assigned(each.private))
+                yield from (api.resource.add_dependency(each.name, needed) for needed in each.needs)
             if group.preferred:
-                yield "Group", "set_owners", group.name, group.preferred
+                yield api.group.set_owners(group.name, group.preferred)
 
     def lines(self) -> Iterator[str]:
         """Yield a description of what would be created, and of what would not."""
@@ -137,9 +140,5 @@ def _shown(values: Properties) -> str:
     return " ".join(f"{name}={shlex.quote(text)}" for name, text in _masked(values).items())
 
 
-def _assigned(values: Properties) -> list[dict[str, Any]]:
-    """Convert properties to the wire format of the API."""
-    return [
-        {"name": name, "text": ",".join(_parts(value)), "parts": _parts(value), "format": None}
-        for name, value in values.items()
-    ]
+def _assigned(values: Properties) -> list[Assigned]:
+    return [assigned(name, _parts(value)) for name, value in values.items()]

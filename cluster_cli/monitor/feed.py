@@ -9,6 +9,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from cluster_cli.monitor.layout import MonitorData
@@ -35,7 +36,7 @@ class Feed:
         self._session = session
         self._page: Mapping[str, Any] = {}
         self._paged_s = 0.0
-        newest = session.call("EventStream", "newest", EVENTS_MAX)
+        newest = session.call(api.event_stream.newest(EVENTS_MAX))
         self._events: Sequence[Mapping[str, Any]] = newest["events"]
         self._cursor: int = newest["cursor"]
         self._status: Mapping[str, Any] = {"index": -1}
@@ -94,7 +95,7 @@ class Feed:
         """Fetch the overview, and return whether anything changed."""
         due = time.monotonic() > self._paged_s + RENEW_S
         try:
-            answer = self._session.call("Cluster", "overview", LINES, -1 if due else self._status["index"])
+            answer = self._session.call(api.cluster.overview(LINES, -1 if due else self._status["index"]))
         except AttributeError as problem:
             raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
         page = answer.pop("page")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc import api
 from clussvc.model.service_log.lines import format_time
 from cluster_cli import render
 from cluster_cli.render import Column, Screen, Table
@@ -20,7 +21,7 @@ def show(session: Session) -> Screen:
     """Show the health report. The status is 0 unless the cluster's health is failed or unknown."""
     if not session.has_impact:
         raise CommandFailed(50, "The answering node runs an earlier release; use 'cluster group'.", "not-supported")
-    data = session.call("Insight", "health")
+    data = session.call(api.insight.health())
     session.client.notes.clear()  # The problems include them.
     tolerates = "yes" if data["quorum"]["tolerates_node_failure"] else "no"
     rows = (

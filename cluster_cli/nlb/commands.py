@@ -11,7 +11,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused, connect, listed_target
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change, Query
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from cluster_cli import render
@@ -132,11 +135,11 @@ def _command(invocation: NlbInvocation, session: Session, cluster: Mapping[str, 
     parts = (cluster["name"], invocation.command, _host(invocation, cluster), invocation.ports.text())
     attempt = 1
     while True:
-        answers: list[dict[str, Any]] = session.call("Nlb", "judge", *parts)
+        answers: list[dict[str, Any]] = session.call(api.nlb.judge(*parts))
         if not any(one["status"] in (OK, DRAIN_STOP) for one in answers):
             return answers
         try:
-            session.change("Nlb", "control", *parts)
+            session.change(api.nlb.control(*parts))
         except CommandRefused as refused:
             if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:
                 raise
@@ -173,7 +176,7 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
 def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any]]:
     """Return the selected clusters; by default those in which the answering node is a host."""
     named = invocation.scope.cluster or (invocation.args[0] if invocation.args else None)
-    found: list[dict[str, Any]] = session.call("Nlb", "clusters", named)
+    found: list[dict[str, Any]] = session.call(api.nlb.clusters(named))
     if named is None:
         mine = [one for one in found if any(host["node"] == one["here"] for host in one["hosts"])]
         if not mine:
@@ -195,7 +198,7 @@ def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any
 def _query(invocation: NlbInvocation, session: Session) -> Screen:
     blocks, data, status = [], [], 0
     for cluster in _clusters(invocation, session):
-        answer = session.call("Nlb", "status", cluster["name"])
+        answer = session.call(api.nlb.status(cluster["name"]))
         wanted = _host(invocation, cluster)
         hosts = [host for host in answer["hosts"] if not wanted or _is_host(host, wanted, answer)]
         if not hosts:
@@ -247,7 +250,7 @@ def _state_lines(host: Mapping[str, Any]) -> list[str]:
 def _query_port(invocation: NlbInvocation, session: Session) -> Screen:
     blocks, data, status = [], [], 0
     for cluster in _clusters(invocation, session):
-        answer = session.call("Nlb", "port_status", cluster["name"], invocation.ports.text())
+        answer = session.call(api.nlb.port_status(cluster["name"], invocation.ports.text()))
         wanted = _host(invocation, cluster)
         lines = []
         for rule in answer["rules"]:
@@ -301,7 +304,7 @@ def _params(invocation: NlbInvocation, session: Session) -> Screen:
             f"{'Number of descriptors allocated':<36}= {_or_unknown(answer['statistics'].get('descriptors'))}",
         ]
 
-    return _local_blocks(invocation, session, "params", block)
+    return _local_blocks(invocation, session, api.nlb.params, block)
 
 
 def _display(invocation: NlbInvocation, session: Session) -> Screen:
@@ -331,18 +334,18 @@ def _display(invocation: NlbInvocation, session: Session) -> Screen:
             *(line for host in here for line in _state_lines(host)),
         ]
 
-    return _local_blocks(invocation, session, "display", block)
+    return _local_blocks(invocation, session, api.nlb.display, block)
 
 
 def _local_blocks(
     invocation: NlbInvocation,
     session: Session,
-    method: str,
+    query: Callable[[str], Query[Any]],
     block: Callable[[Mapping[str, Any], Mapping[str, Any]], list[str]],
 ) -> Screen:
     blocks, data = [], []
     for cluster in _clusters(invocation, session):
-        answer = session.call("Nlb", method, cluster["name"])
+        answer = session.call(query(cluster["name"]))
         blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *block(cluster, answer)]))
         data.append(answer)
     return Screen(text="\n\n".join(blocks), data=data)
@@ -381,7 +384,7 @@ def _reload(invocation: NlbInvocation, session: Session) -> Screen:
             return ["The current parameters are in use; changes are applied automatically."]
         return [answer["because"]]
 
-    return _local_blocks(invocation, session, "reload", block)
+    return _local_blocks(invocation, session, api.nlb.reload, block)
 
 
 def _connections(invocation: NlbInvocation, session: Session) -> Screen:
@@ -392,7 +395,7 @@ def _connections(invocation: NlbInvocation, session: Session) -> Screen:
         ]
         return [f"{answer['count']} connection(s) are tracked", *table]
 
-    return _local_blocks(invocation, session, "connections", block)
+    return _local_blocks(invocation, session, api.nlb.connections, block)
 
 
 def _history(invocation: NlbInvocation, session: Session) -> Screen:
@@ -400,13 +403,13 @@ def _history(invocation: NlbInvocation, session: Session) -> Screen:
         lines = [f"{render.utc(one['at_ms'])}  {one['state']:<12} {one['because']}".rstrip() for one in answer["steps"]]
         return lines or ["This node has not converged since it started."]
 
-    return _local_blocks(invocation, session, "history", block)
+    return _local_blocks(invocation, session, api.nlb.history, block)
 
 
 def _explain(invocation: NlbInvocation, session: Session) -> Screen:
     cluster, protocol, client, server = invocation.args
     flags = invocation.options.get("flags", "")
-    answer = session.call("Nlb", "explain", cluster, protocol, client, server, flags)
+    answer = session.call(api.nlb.explain(cluster, protocol, client, server, flags))
     text = "\n".join([f"Cluster {answer['cluster_ip']}", *answer["sentences"]])
     return Screen(text=text, data=answer)
 
@@ -442,8 +445,8 @@ def _rule(invocation: NlbInvocation, session: Session) -> Screen:
         options = invocation.options
         follows = (options.get("resource", ""), _as_probe(options.get("probe", "")))
         rule = re.sub(r"(?<=probe=)https?://\S+", lambda url: _as_probe(url[0]), rest[1])
-        _change_with_retry(session, "edit_rules", cluster, rest[0].casefold(), rule, *follows)
-    answer = session.call("Nlb", "clusters", cluster)[0]
+        _change_with_retry(session, api.nlb.edit_rules(cluster, rest[0].casefold(), rule, *follows))
+    answer = session.call(api.nlb.clusters(cluster))[0]
     lines = [f"Cluster {answer['cluster_ip']}", *_rule_lines(answer["rules"])]
     bound = [f"{one['title']} is bound to resource '{one['resource']}'" for one in answer["rules"] if one["resource"]]
     bound += [f"{one['title']} is probed: {one['probe']}" for one in answer["rules"] if one["probe"]]
@@ -462,26 +465,29 @@ def _as_probe(text: str) -> str:
 
 
 def _weight(invocation: NlbInvocation, session: Session) -> Screen:
-    _change_with_retry(session, "set_weight", *invocation.args)
+    _change_with_retry(session, api.nlb.set_weight(*invocation.args))
     return _hosts_screen(session, invocation.args[0])
 
 
 def _add_host(invocation: NlbInvocation, session: Session) -> Screen:
     options = invocation.options
-    _change_with_retry(session, "add_host", *invocation.args, options.get("priority", ""), options.get("dip", ""))
+    _change_with_retry(
+        session,
+        api.nlb.add_host(invocation.args[0], invocation.args[1], options.get("priority", ""), options.get("dip", "")),
+    )
     return _hosts_screen(session, invocation.args[0])
 
 
 def _remove_host(invocation: NlbInvocation, session: Session) -> Screen:
-    _change_with_retry(session, "remove_host", *invocation.args)
+    _change_with_retry(session, api.nlb.remove_host(*invocation.args))
     return _hosts_screen(session, invocation.args[0])
 
 
-def _change_with_retry(session: Session, method: str, *parts: str) -> None:
+def _change_with_retry(session: Session, change: Change) -> None:
     """Make a read-modify-write change, and retry it if it conflicts with a concurrent one."""
     for attempt in range(1, ATTEMPTS_MAX + 1):
         try:
-            session.change("Nlb", method, *parts)
+            session.change(change)
             return
         except CommandRefused as refused:
             if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:
@@ -490,7 +496,7 @@ def _change_with_retry(session: Session, method: str, *parts: str) -> None:
 
 
 def _hosts_screen(session: Session, cluster: str) -> Screen:
-    answer = session.call("Nlb", "clusters", cluster)[0]
+    answer = session.call(api.nlb.clusters(cluster))[0]
     lines = [f"Cluster {answer['cluster_ip']}"]
     for host in answer["hosts"]:
         extra = "".join(f" {name}={value}" for name, value in host["shares"])
@@ -515,7 +521,7 @@ def _create(invocation: NlbInvocation, session: Session) -> Screen:
         )
     hosts = [host.strip() for host in options["hosts"].split(",") if host.strip()]
     group = options.get("group") or name
-    known = {str(one["name"]).casefold() for one in session.call("Group", "status")}
+    known = {str(one["name"]).casefold() for one in session.call(api.group.status())}
     parameters = {
         "ClusterIPAddress": options["ip"].strip("[]"),
         "ClusterNetworkMask": options["mask"],
@@ -523,37 +529,31 @@ def _create(invocation: NlbInvocation, session: Session) -> Screen:
         "ClusterName": options.get("fullname") or "",
         "Interface": options.get("interface") or "",
     }
-    private = [_wire_assignment(key, [value]) for key, value in parameters.items() if value]
-    private.append(
-        _wire_assignment("HostParameters", [f"{host} priority={at}" for at, host in enumerate(hosts, start=1)])
-    )
+    private = [assigned(key, [value]) for key, value in parameters.items() if value]
+    private.append(assigned("HostParameters", [f"{host} priority={at}" for at, host in enumerate(hosts, start=1)]))
     rules = [rule for rule in invocation.repeated.get("rule", ()) if rule]
     if rules:
-        private.append(_wire_assignment("PortRules", rules))
-    changes: list[list[Any]] = []
+        private.append(assigned("PortRules", rules))
+    changes: list[Change] = []
     if group.casefold() not in known:
-        changes.append(["Group", "create", group])
-        changes.append(["Group", "set_properties", group, [_wire_assignment("GroupType", ["Parallel"])], []])
-        changes.append(["Group", "set_owners", group, hosts])
-    changes.append(["Resource", "create", name, "Network Load Balancing", group, False, [], private])
-    nodes = [str(one["name"]) for one in session.call("Node", "status")]
+        changes.append(api.group.create(group))
+        changes.append(api.group.set_properties(group, [assigned("GroupType", ["Parallel"])], []))
+        changes.append(api.group.set_owners(group, hosts))
+    changes.append(api.resource.create(name, "Network Load Balancing", group, False, [], private))
+    nodes = [str(one["name"]) for one in session.call(api.node.status())]
     other_nodes = [node for node in nodes if node.casefold() not in {host.casefold() for host in hosts}]
-    changes += [["Resource", "remove_owner", name, node] for node in other_nodes]
+    changes += [api.resource.remove_owner(name, node) for node in other_nodes]
     session.change_many(changes)
     session.note(f"Start it with 'cluster group \"{group}\" /online'.")
     return _hosts_screen(session, name)
-
-
-def _wire_assignment(name: str, values: Sequence[str]) -> dict[str, Any]:
-    return {"name": name, "text": ",".join(values), "parts": list(values), "format": None}
 
 
 def _diagnose(invocation: NlbInvocation, session: Session) -> Screen:
     blocks, data = [], []
     worst = 0
     named = invocation.scope.cluster
-    for cluster in session.call("Nlb", "clusters", named):
-        answer = session.call("Nlb", "diagnose", cluster["name"])
+    for cluster in session.call(api.nlb.clusters(named)):
+        answer = session.call(api.nlb.diagnose(cluster["name"]))
         findings = answer["findings"]
         lines = findings or ["No problems were found, and all hosts agree."]
         worst = BAD_PARAMS if findings else worst
@@ -572,7 +572,7 @@ def _host_list(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _save_host_list(session: Session, path: Path) -> Screen:
-    addresses = session.call("Nlb", "host_list")
+    addresses = session.call(api.nlb.host_list())
     try:
         path.write_text("".join(f"{address}\n" for address in addresses))
     except OSError as error:
@@ -595,11 +595,12 @@ def _load_host_list(path: Path) -> Screen:
         raise CommandFailed(
             87, f"{path} is too long; a host list has at most {HOST_LIST_LINES_MAX} lines.", "bad-argument"
         )
-    lines, data = [], []
+    lines = []
+    data: list[dict[str, Any]] = []
     for target in targets:
         try:
             with connect(target) as client:
-                found = client.call("Nlb", "clusters", None)
+                found = client.send(api.nlb.clusters(None))
         except CommandRefused as refused:
             lines.append(f"{target}: {refused.report.message}")
             data.append({"target": target, "error": refused.report.message})

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
+from clussvc.api.requests import Query, R
 from cluster_cli.nlb.syntax import NlbInvocation
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session
@@ -15,14 +17,14 @@ STATUS_BY_HEALTH: Final = {"ok": 0, "offline": 0, "degraded": 1, "failed": 2, "u
 
 def farm_health(session: Session, name: str | None) -> list[dict[str, Any]]:
     """Return the health of one farm or of all. Raises CommandFailed if the node runs an earlier release."""
-    found: list[dict[str, Any]] = call_if_supported(session, "health", name)
+    found: list[dict[str, Any]] = call_if_supported(session, api.nlb.health(name))
     return found
 
 
-def call_if_supported(session: Session, method: str, *args: Any) -> Any:
+def call_if_supported(session: Session, query: Query[R]) -> R:
     """Run a query of the object Nlb that earlier releases lack."""
     try:
-        return session.call("Nlb", method, *args)
+        return session.call(query)
     except AttributeError as missing:
         message = "The answering node runs an earlier release, which does not support this command."
         raise CommandFailed(50, message, "not-supported") from missing

@@ -7,6 +7,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
 from cluster_cli import impact
 from cluster_cli.nlb.health import call_if_supported, farm_health
 from cluster_cli.nlb.syntax import NlbInvocation
@@ -26,7 +27,7 @@ def await_drained(session: Session, name: str, nodes: Sequence[str], deadline_s:
         busy = [each for each in farm["hosts"] if each["node"] in nodes and each["state"] not in _NOT_RUNNING]
         if any(each["state"] == "unknown" for each in busy):
             # A host of an earlier release does not answer, but the local host notices when its heartbeats end.
-            left = {each["node"] for each in session.call("Nlb", "status", name)["hosts"] if each["state"] == "stopped"}
+            left = {each["node"] for each in session.call(api.nlb.status(name))["hosts"] if each["state"] == "stopped"}
             busy = [each for each in busy if each["state"] != "unknown" or each["node"] not in left]
         if started := [each["node"] for each in busy if each["desired"] == "started"]:
             message = f"The drainstop of {', '.join(started)} was cancelled by 'nlb start'."
@@ -39,19 +40,19 @@ def await_drained(session: Session, name: str, nodes: Sequence[str], deadline_s:
 def delete(invocation: NlbInvocation, session: Session) -> Screen:
     """Take a farm offline, and delete it. Its group is deleted too if that leaves it empty."""
     whole_group = "all" in invocation.options
-    plan = call_if_supported(session, "deletion", invocation.args[0], whole_group)
+    plan = call_if_supported(session, api.nlb.deletion(invocation.args[0], whole_group))
     name, group = plan["name"], plan["group"]
     if "yes" not in invocation.options:
         _confirm(session, plan)
     # Going offline first respects DrainSeconds.
     session.on_risk = "proceed"
-    session.change(*(("Group", "offline", group) if whole_group else ("Resource", "offline", name)))
+    session.change(api.group.offline(group) if whole_group else api.resource.offline(name))
     session.wait(lambda: WaitState.DONE if _stopped(session, plan["resources"]) else WaitState.PENDING, None)
-    session.change("Nlb", "delete", name, whole_group)
+    session.change(api.nlb.delete(name, whole_group))
     lines = [f"Cluster {plan['cluster_ip']} was deleted, with these resources: {', '.join(plan['resources'])}."]
     if plan["deletes_group"]:
         session.wait(lambda: _instances_gone(session, group), INSTANCES_GONE_S)
-        session.change("Group", "delete", group)
+        session.change(api.group.delete(group))
         lines.append(f"The group {group} was deleted.")
     elif plan["kept"]:
         lines.append(f"The group {group} remains, with: {', '.join(plan['kept'])}.")
@@ -80,10 +81,10 @@ def _connections(session: Session, name: str) -> int:
 
 
 def _stopped(session: Session, resources: Sequence[str]) -> bool:
-    found = [one for name in resources for one in session.call("Resource", "status", name)]
+    found = [one for name in resources for one in session.call(api.resource.status(name))]
     states = {each["state"] for one in found for each in one["instances"] or [one]}
     return states <= {"Offline", "Failed"}
 
 
 def _instances_gone(session: Session, group: str) -> WaitState:
-    return WaitState.PENDING if session.call("Group", "status", group)[0].get("instances") else WaitState.DONE
+    return WaitState.PENDING if session.call(api.group.status(group))[0].get("instances") else WaitState.DONE

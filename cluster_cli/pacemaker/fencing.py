@@ -12,6 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 from xml.etree.ElementTree import Element
 
+from clussvc import api
+from clussvc.api.arguments import Assigned, assigned
 from clussvc.model.security.secrets import is_secret_parameter, masked_value
 from clussvc.model.user_input.pacemaker_durations import duration_ms
 from cluster_cli.pacemaker.cib import Cib, is_true, score_of, time_ms
@@ -88,7 +90,7 @@ def skip_existing_devices(plan: ImportPlan, existing: Sequence[str]) -> None:
     """Leave out the devices that an earlier import has created."""
     known = {*map(str.casefold, existing)}
     if names := [each["name"] for each in planned_devices(plan) if each["name"].casefold() in known]:
-        plan.fence_changes[:] = [each for each in plan.fence_changes if each[2] not in names]
+        plan.fence_changes[:] = [each for each in plan.fence_changes if each.argument("name") not in names]
         plan.fence_notes += [
             f"These devices already exist and keep their settings: {', '.join(names)}.",
             "To import one again, delete it first: cluster fence delete NAME",
@@ -99,7 +101,7 @@ def planned_devices(plan: ImportPlan) -> list[dict[str, Any]]:
     """Describe the devices that the plan creates, without their secrets."""
     return [
         {"name": name, "node": node, "agent": agent, "common": _masked(common), "private": _masked(private)}
-        for _, _, name, node, agent, common, private in plan.fence_changes
+        for name, node, agent, common, private in (change.args for change in plan.fence_changes)
     ]
 
 
@@ -115,8 +117,8 @@ def fencing_lines(plan: ImportPlan) -> Iterator[str]:
         yield from (f"    {command}" for command in plan.fence_commands)
 
 
-def _masked(assigned: Sequence[Mapping[str, Any]]) -> dict[str, str]:
-    values = ((each["name"], each["text"]) for each in assigned)
+def _masked(given: Sequence[Assigned]) -> dict[str, str]:
+    values = ((each.name, each.text) for each in given)
     return {
         name: "SECRET" if is_secret_parameter(name, text) else str(masked_value(text, "SECRET"))
         for name, text in values
@@ -313,11 +315,8 @@ def _add_level(cib: Cib, plan: ImportPlan, level: list[Stonith], node: str, numb
             common["Verify"] = "0"
         parameters = _parameters(device, node)
         known = without_outside_values(plan, device.name, "fence", name, parameters)
-        values = (
-            [{"name": key, "text": text, "parts": [text], "format": None} for key, text in each.items()]
-            for each in (common | {"Enabled": "0"}, known)
-        )
-        plan.fence_changes.append(("Fence", "create", name, node, device.agent, *values))
+        values = ([assigned(key, text) for key, text in each.items()] for each in (common | {"Enabled": "0"}, known))
+        plan.fence_changes.append(api.fence.create(name, node, device.agent, *values))
         if device.meta.get("target-role", "").casefold() == "stopped":
             plan.fence_notes.append(f"{device.name} is disabled in Pacemaker, so no command below enables it.")
         elif known == parameters:

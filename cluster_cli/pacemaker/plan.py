@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
+from clussvc import api
+from clussvc.api.arguments import Assigned, assigned
+from clussvc.api.requests import Change
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
 
@@ -158,7 +161,7 @@ class ImportPlan:
     fence_notes: list[str] = field(default_factory=list)
     fence_commands: list[str] = field(default_factory=list)
     """Commands that complete the fencing; the administrator runs them."""
-    fence_changes: list[Sequence[Any]] = field(default_factory=list)
+    fence_changes: list[Change] = field(default_factory=list)
     fence_problems: list[str] = field(default_factory=list)
     """The lines of ``untranslated`` that are about fencing."""
     notes: list[str] = field(default_factory=list)
@@ -207,30 +210,30 @@ class ImportPlan:
         usable = {name for name, node in self.nodes.items() if not node.paused}.difference(group.banned)
         return 0 < (group.instances or 0) < len(usable)
 
-    def changes(self) -> Iterator[Sequence[Any]]:
+    def changes(self) -> Iterator[Change]:
         """Yield the changes to request. Everything is created offline, and before anything refers to it."""
         for node in self.nodes.values():
             if node.paused:
-                yield "Node", "pause", node.name
+                yield api.node.pause(node.name)
             if node.limits:
-                yield "Node", "set_properties", node.name, _assigned({"Limits": node.limits}), []
+                yield api.node.set_properties(node.name, _assigned({"Limits": node.limits}), [])
             if node.attributes:
-                yield "Node", "set_attributes", node.name, node.attributes
+                yield api.node.set_attributes(node.name, {**node.attributes})
         for group in sorted(self.groups, key=lambda each: not each.parallel):
-            yield "Group", "create", group.name, None
+            yield api.group.create(group.name, None)
             if group.parallel:
-                yield "Group", "set_properties", group.name, _assigned(group.kind), []
+                yield api.group.set_properties(group.name, _assigned(group.kind), [])
             for resource in group.resources:
                 values = (_assigned(resource.common), _assigned(resource.all_private))
-                yield "Resource", "create", resource.name, resource.type, group.name, False, *values
+                yield api.resource.create(resource.name, resource.type, group.name, False, *values)
             for resource in group.resources:
-                yield from (("Resource", "add_dependency", resource.name, each.name) for each in resource.needs)
-                yield from (("Resource", "remove_owner", resource.name, node) for node in sorted(resource.banned))
+                yield from (api.resource.add_dependency(resource.name, each.name) for each in resource.needs)
+                yield from (api.resource.remove_owner(resource.name, node) for node in sorted(resource.banned))
             if group.preferred:
-                yield "Group", "set_owners", group.name, group.preferred
+                yield api.group.set_owners(group.name, group.preferred)
         for group in self.groups:
             if group.settings or group.lists:
-                yield "Group", "set_properties", group.name, _assigned(group.settings) + _assigned(group.lists), []
+                yield api.group.set_properties(group.name, _assigned(group.settings) + _assigned(group.lists), [])
         yield from self.fence_changes
 
     def lines(self) -> Iterator[str]:
@@ -304,9 +307,5 @@ def _shown(values: Mapping[str, str | list[str]]) -> str:
     return " ".join(f"{name}={text}" for name, text in masked(values).items())
 
 
-def _assigned(values: Mapping[str, str | list[str]]) -> list[dict[str, Any]]:
-    """Convert properties to the wire format of the API."""
-    return [
-        {"name": name, "text": _text(value), "parts": [value] if isinstance(value, str) else value, "format": None}
-        for name, value in values.items()
-    ]
+def _assigned(values: Mapping[str, str | list[str]]) -> list[Assigned]:
+    return [replace(assigned(name, value), text=_text(value)) for name, value in values.items()]

@@ -9,10 +9,13 @@ from typing import Any, Final
 
 import click
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database, failure, require_release, run_job
-from cluster_cli.postgresql.procedure import Findings, Record, absolute_path, assigned
+from cluster_cli.postgresql.procedure import Findings, Record, absolute_path
 from cluster_cli.render import Screen, printable
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import GROUP, NODE, Subject, Word, argument, flag, option
@@ -47,7 +50,7 @@ def adopt(call: Call, group: str, rollback: bool, **options: Any) -> Screen:
         return _roll_back(Database(call, group))
     if not options["data"] or not options["address"]:
         raise click.UsageError("Give --data and --address.")
-    exists = any(each["name"].casefold() == group.casefold() for each in call.session.call("Group", "status"))
+    exists = any(each["name"].casefold() == group.casefold() for each in call.session.call(api.group.status()))
     if not exists and (report := _create(call, group, options)):
         return report
     taken = failure(f"The group {group} exists already. Choose another name, or delete it.", "already-exists")
@@ -86,7 +89,7 @@ def _screen(database: Database, record: Record, *lines: str) -> Screen:
 
 def _create(call: Call, group: str, options: Mapping[str, Any]) -> Screen | None:
     """Check all nodes and create the groups, offline. Return the report if the command ends with the check."""
-    nodes = {each["name"]: each["state"] for each in call.session.call("Node", "status")}
+    nodes = {each["name"]: each["state"] for each in call.session.call(api.node.status())}
     up = [name for name, state in nodes.items() if state != "Down"]
     node = _source_node(call, options, up)
     given = {name: options[key] for key, name in _PROPERTIES.items() if options[key]}
@@ -106,7 +109,7 @@ def _create(call: Call, group: str, options: Mapping[str, Any]) -> Screen | None
     record |= {"phase": "move", "node": node, "given": _identity(options), "forced": call.force}
     changes = _template_changes(group, node, options, source["values"] | {RECORD: json.dumps(record)})
     try:
-        call.session.call("Configuration", "suppose", [[kind, method, rest, {}] for kind, method, *rest in changes])
+        call.session.call(api.configuration.suppose(changes))
     except CommandRefused as refused:
         findings.add(group, {"problems": [refused.report.message]})
     call.session.client.notes.clear()
@@ -123,7 +126,7 @@ def _create(call: Call, group: str, options: Mapping[str, Any]) -> Screen | None
 
 def _source_node(call: Call, options: Mapping[str, Any], up: Sequence[str]) -> str:
     data = options["data"]
-    asked = [call.session.call("Node", "status", options["node"])[0]["name"]] if options["node"] else up
+    asked = [call.session.call(api.node.status(options["node"]))[0]["name"]] if options["node"] else up
     found = [node for node in asked if run_job(call, "", node, "adoption.inspect", {"data": data})]
     if not found:
         raise failure(f"{data} holds no database on {', '.join(asked)}. Name the directory with PG_VERSION.", "no-data")
@@ -132,20 +135,21 @@ def _source_node(call: Call, options: Mapping[str, Any], up: Sequence[str]) -> s
     return str(found[0])
 
 
-def _template_changes(
-    group: str, node: str, options: Mapping[str, Any], values: Mapping[str, Any]
-) -> list[Sequence[Any]]:
+def _template_changes(group: str, node: str, options: Mapping[str, Any], values: Mapping[str, Any]) -> list[Change]:
     from cluster_cli import templates
 
     given = {"address": options["address"], "read": options["read"] or "", "new": "0"}
     given |= {"folder": values["Folder"], "port": str(values["Port"])}
     more = {"PostgreSQL Copy": ("User", "WalFolder", "ProgramFolder", RECORD), "PostgreSQL Reader": ("User",)}
-    changes: list[Sequence[Any]] = [("Group", "create", group, node)]
+    changes: list[Change] = [api.group.create(group, node)]
     for change in templates.find(TEMPLATE).resources_for(group, given):
-        if change[:2] == ("Resource", "create"):
-            own = {name: assigned(name, values[name]) for name in more.get(change[3], ()) if values.get(name)}
-            changes.append((*change[:-1], list(({each["name"]: each for each in change[-1]} | own).values())))
-        elif change[:2] != ("Group", "online"):
+        if change.is_a(api.resource.create):
+            own = {
+                name: assigned(name, values[name]) for name in more.get(change.argument("type"), ()) if values.get(name)
+            }
+            private = {each.name: each for each in change.argument("private")} | own
+            changes.append(change.replacing("private", [*private.values()]))
+        elif not change.is_a(api.group.online):
             changes.append(change)
     return changes
 

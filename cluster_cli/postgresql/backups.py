@@ -9,9 +9,10 @@ from typing import Any, Final
 
 import click
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.arguments import Assigned
 from clussvc.model.user_input import units
-from cluster_cli.grammar.syntax import Assignment
 from cluster_cli.postgresql import repository
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.postgresql.repository import await_operation, location_of, no_backups, repository_options, time_text
@@ -87,7 +88,7 @@ def setup_backups(call: Call, group: str, off: bool, **given: Any) -> Screen:
 def _changes(group: str, present: Mapping[str, Any], given: dict[str, Any]) -> dict[str, Any]:
     changes = {name: given[key] for key, name in (_SCHEDULES | _HOOKS).items() if given[key]}
     if given["keep"]:
-        given["options"] += (Assignment(name="repo1-retention-full", text=str(given["keep"]), parts=()),)
+        given["options"] += (Assigned(name="repo1-retention-full", text=str(given["keep"]), parts=()),)
     names_repository = any(given[name] for name in repository.OPTIONS)
     command = given["command"] or present.get("BackupCommand")
     if names_repository and any(given[key] for key in _HOOKS):
@@ -108,7 +109,7 @@ def _risks(
     if replaces and state["archive_mode"] != "off" and state["archive_command"] not in ("", "true", "/bin/true"):
         risks.append(f"The archive that {database.group} uses now would get no more WAL.")
     if moves and state["has_wal"]:
-        for each in database.call.session.call("Resource", "status"):
+        for each in database.call.session.call(api.resource.status()):
             if each["type"] == "PostgreSQL Copy" and location_of(database.properties(each["name"])) == location_of(
                 wanted
             ):
@@ -141,7 +142,7 @@ def _switch_over(database: Database) -> None:
     session.wait(in_sync, SYNC_TIMEOUT_S)
     for node in replicas:
         with contextlib.suppress(CommandRefused):
-            session.change("Group", "move", database.group, node)
+            session.change(api.group.move(database.group, node))
             break
     else:
         database.call.run("resource", database.primary, restart=True)

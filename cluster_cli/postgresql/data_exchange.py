@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from clussvc import api
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.postgresql.procedure import await_online
 from cluster_cli.session import CommandFailed
@@ -29,7 +30,7 @@ def node_states(database: Database, *, sizes: bool = False) -> dict[str, Any]:
 
 def recorded_in_sync(database: Database) -> list[str]:
     """Return the recorded synchronous set, which is empty only if there has never been a primary."""
-    return list(database.call.session.call("Resource", "status", database.primary)[0].get("in_step") or ())
+    return list(database.call.session.call(api.resource.status(database.primary))[0].get("in_step") or ())
 
 
 def refuse_during_upgrade(database: Database) -> None:
@@ -140,7 +141,7 @@ class DataExchange:
     def _commit(self, journal: Mapping[str, Any]) -> None:
         database = self.database
         if recorded_in_sync(database):
-            database.call.session.change("Resource", "force_leader", database.primary, journal["node"])
+            database.call.session.change(api.resource.force_leader(database.primary, journal["node"]))
         else:
             database.set({"Initialize": 0}, database.primary)
         database.refresh()
@@ -152,17 +153,17 @@ class DataExchange:
         database, session = self.database, self.database.call.session
         session.on_risk = "proceed"
         for group in (database.replica_group, database.group):
-            session.change("Group", "clear_failures", group)
-        session.change("Group", "online", database.replica_group)
+            session.change(api.group.clear_failures(group))
+        session.change(api.group.online(database.replica_group))
         if node:
             await_online(database, database.node(node)["group"], node, "Fix that first.")
-            session.change("Group", "online", database.group, node)
+            session.change(api.group.online(database.group, node))
             await_online(database, database.group, node, "Fix that first.")
         else:
             database.change_group("online", database.group)
         for group in database.reader_groups:
             if group in journal["groups"]:
-                session.change("Group", "online", group)
+                session.change(api.group.online(group))
         self._finish(journal)
         database.refresh()
 

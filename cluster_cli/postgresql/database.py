@@ -8,7 +8,10 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Change
 from cluster_cli.session import STATUS_PENDING, CommandFailed
 from cluster_cli.verbs.call import Call
 
@@ -29,7 +32,7 @@ class Database:
 
     def refresh(self) -> None:
         """Query the current state."""
-        found = self.call.session.call("PostgreSQL", "describe", self.group)
+        found = self.call.session.call(api.postgresql.describe(self.group))
         self.group = found["group"]
         self.primary: str = found["primary"]
         self.replica: str = found["replica"]
@@ -58,28 +61,30 @@ class Database:
 
     def properties(self, resource: str = "") -> dict[str, Any]:
         """Return the private properties of a resource, by default of the replica. Secrets are masked."""
-        rows = self.call.session.call("Resource", "private", resource or self.replica)
+        rows = self.call.session.call(api.resource.private(resource or self.replica))
         return {each["name"]: each["value"] for each in rows}
 
     def set(self, values: Mapping[str, str | int | Sequence[str] | None], resource: str = "") -> None:
         """Set private properties of a resource, by default of the replica. None removes one."""
-        self.call.session.change(*self.change_of(values, resource))
+        self.call.session.change(self.change_of(values, resource))
 
-    def change_of(self, values: Mapping[str, str | int | Sequence[str] | None], resource: str = "") -> tuple[Any, ...]:
+    def change_of(self, values: Mapping[str, str | int | Sequence[str] | None], resource: str = "") -> Change:
         """Return the change that ``set`` makes, for use in a batch."""
         assigned = [
-            {"name": name, "text": str(value), "parts": [str(value)]}
+            Assigned(name=name, text=str(value), parts=(str(value),))
             if isinstance(value, str | int)
-            else {"name": name, "text": ",".join(f'"{each}"' for each in value), "parts": list(value)}
+            else Assigned(name=name, text=",".join(f'"{each}"' for each in value), parts=tuple(value))
             for name, value in values.items()
             if value is not None
         ]
         removed = [name for name, value in values.items() if value is None]
-        return "Resource", "set_private", resource or self.replica, assigned, removed
+        return api.resource.set_private(resource or self.replica, assigned, removed)
 
     def change_group(self, operation: str, group: str, *arguments: str) -> None:
         """Bring a group ``online`` or ``offline``, and wait for that however long it takes."""
-        self.call.session.change("Group", operation, group, *arguments)
+        self.call.session.change(
+            api.group.online(group, *arguments) if operation == "online" else api.group.offline(group)
+        )
         self.await_group(operation, group)
 
     def await_group(self, operation: str, group: str, *, optional: bool = False) -> bool:
@@ -114,7 +119,7 @@ def require_release(call: Call) -> None:
 def run_job(call: Call, group: str, node: str, name: str, arguments: Mapping[str, Any], *, other: str = "") -> Any:
     """Run a job and show its progress; see ``PostgreSQL.start_job``. It also runs with --dry-run."""
     job_id, shown, pause_s = os.urandom(12).hex(), "", POLL_INTERVAL_S
-    state = call.session.call("PostgreSQL", "start_job", group, node, job_id, name, json.dumps(arguments), other)
+    state = call.session.call(api.postgresql.start_job(group, node, job_id, name, json.dumps(arguments), other))
     answered_s = time.monotonic()
     while "progress" in state:
         if state["progress"] != shown:
@@ -123,7 +128,7 @@ def run_job(call: Call, group: str, node: str, name: str, arguments: Mapping[str
         time.sleep(pause_s)
         pause_s = min(pause_s * 1.1, POLL_INTERVAL_MAX_S)
         try:
-            state, answered_s = call.session.call("PostgreSQL", "job", node, job_id), time.monotonic()
+            state, answered_s = call.session.call(api.postgresql.job(node, job_id)), time.monotonic()
         except CommandRefused as refused:
             if refused.report.code != "node-unreachable" or time.monotonic() - answered_s > UNREACHABLE_TIMEOUT_S:
                 raise

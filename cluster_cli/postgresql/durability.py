@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import click
 
+from clussvc import api
 from clussvc.model.resources.durability import REMARK_PREFIX, Durability, NodeOptions
 from cluster_cli.postgresql.database import POLL_INTERVAL_S, Database, failure
 from cluster_cli.render import Screen, printable
@@ -149,7 +150,7 @@ def _distant(database: Database, values: Mapping[str, Any]) -> set[str]:
     """Return the nodes for which commits do not wait because they are outside the owner's site."""
     if not values.get("SameSiteOnly") or values.get("Asynchronous"):
         return set()
-    sites = {each["name"]: each.get("site", "").casefold() for each in database.call.session.call("Node", "status")}
+    sites = {each["name"]: each.get("site", "").casefold() for each in database.call.session.call(api.node.status())}
     own = sites.get(database.owner or "")
     return {name for name, site in sites.items() if own and site != own}
 
@@ -179,7 +180,7 @@ def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[st
 
 def _is_effective(database: Database, values: Mapping[str, Any]) -> bool:
     """Return whether the primary's status shows this mode."""
-    (resource,) = database.call.session.call("Resource", "status", database.primary)
+    (resource,) = database.call.session.call(api.resource.status(database.primary))
     text = "".join(each["words"] for each in resource.get("copies", ()) if each["node"] == resource["node"])
     shown = "".join(each for each in text.split("; ") if each.startswith(REMARK_PREFIX))
     if _distant(database, values) & {each["name"] for each in database.nodes if each["in_sync"]}:
@@ -201,7 +202,7 @@ def _await_mode(database: Database, values: Mapping[str, Any]) -> None:
 
 def _exceptions(database: Database) -> list[str]:
     """Describe the effective settings that void durability, each with the nodes that report it."""
-    (replica,) = database.call.session.call("Resource", "status", database.replica)
+    (replica,) = database.call.session.call(api.resource.status(database.replica))
     nodes: dict[str, list[str]] = {}
     for instance in replica["instances"]:
         for text in instance.get("durability_exceptions", ()):

@@ -13,9 +13,11 @@ from __future__ import annotations
 
 import shlex
 import time
-from typing import Any, Final
+from typing import Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.requests import Change
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.postgresql.procedure import REPEAT, Findings, Record, run_when_free
@@ -30,7 +32,7 @@ def check_replicas(database: Database, findings: Findings) -> list[str]:
     """Return the nodes whose servers run, and add a problem for each other one. Fail if there is no primary."""
     if not database.primary_node:
         raise failure(f"{database.group} has no primary. Bring it online first.", "not-running")
-    paused = {each["name"] for each in database.call.session.call("Node", "status") if each["state"] == "Paused"}
+    paused = {each["name"] for each in database.call.session.call(api.node.status()) if each["state"] == "Paused"}
     for each in database.nodes:
         if each["name"] in paused:
             findings.add(each["name"], {"problems": ["the node is paused. Resume it"]})
@@ -155,8 +157,8 @@ class MajorUpgrade:
         data = {"group": self._database.group, "from": versions[0], "to": versions[1], "phase": record.phase}
         return Screen(text=printable("\n".join(lines)), data=data | {"kept": record["keep_as"]})
 
-    def _only_candidate(self, node: str) -> tuple[Any, ...]:
-        return "Resource", "force_leader", self._database.primary, node
+    def _only_candidate(self, node: str) -> Change:
+        return api.resource.force_leader(self._database.primary, node)
 
     # --- the phases -----------------------------------------------------------------------------------------------
 

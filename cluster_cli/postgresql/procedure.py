@@ -9,6 +9,9 @@ from typing import Any, Final
 
 import click
 
+from clussvc import api
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change
 from cluster_cli import polling, render
 from cluster_cli.commands import common
 from cluster_cli.postgresql.database import Database, failure
@@ -82,28 +85,16 @@ class Record:
         """The step that comes next; empty if no operation is recorded."""
         return str(self.values.get("phase", ""))
 
-    def update(self, *together: Sequence[Any], **values: Any) -> None:
+    def update(self, *together: Change, **values: Any) -> None:
         """Store values, atomically with other changes. It is refused if another command has changed the record."""
         text = json.dumps(self.values | values)
         expected = ([assigned(self._name, self._text)], []) if self._text else ([], [self._name])
-        change: tuple[Any, ...] = (
-            "Resource",
-            "set_private",
-            self._database.replica,
-            [assigned(self._name, text)],
-            [],
-            *expected,
-        )
+        change = api.resource.set_private(self._database.replica, [assigned(self._name, text)], [], *expected)
         change_quietly(self._database.call, [*together, change])
         self._text, self.values = text, self.values | values
 
 
-def assigned(name: str, value: object) -> dict[str, Any]:
-    """Return a property in the format of the API."""
-    return {"name": name, "text": str(value), "parts": [str(value)]}
-
-
-def change_quietly(call: Call, changes: Sequence[Sequence[Any]]) -> None:
+def change_quietly(call: Call, changes: Sequence[Change]) -> None:
     """Make changes atomically, without the service's notes, which later steps of the operation would outdate."""
     call.session.change_many(changes)
     call.session.client.notes.clear()
@@ -111,7 +102,7 @@ def change_quietly(call: Call, changes: Sequence[Sequence[Any]]) -> None:
 
 def set_property(database: Database, name: str, value: str) -> None:
     """Set a property of the replica."""
-    change_quietly(database.call, [("Resource", "set_private", database.replica, [assigned(name, value)], [])])
+    change_quietly(database.call, [api.resource.set_private(database.replica, [assigned(name, value)], [])])
 
 
 def absolute_path(_: click.Context, __: click.Parameter, value: str | None) -> str | None:
@@ -137,20 +128,20 @@ def stop(database: Database, *groups: str) -> None:
     """Take these groups offline, or by default the readers, the primary and the replicas, in that order."""
     for group in groups or (*database.reader_groups, database.group, database.replica_group):
         database.call.busy(f"Stopping {group}...")
-        change_quietly(database.call, [("Group", "offline", group)])
+        change_quietly(database.call, [api.group.offline(group)])
         _require(*common.wait_for_outcome(database.call.session, "group offline", group, None))
     database.refresh()
 
 
 def request_start(database: Database, group: str, node: str | None = None) -> None:
     """Bring a group online without waiting for it, even if it has failed."""
-    change_quietly(database.call, [("Group", "clear_failures", group)])
-    change_quietly(database.call, [("Group", "online", group, node)])
+    change_quietly(database.call, [api.group.clear_failures(group)])
+    change_quietly(database.call, [api.group.online(group, node)])
 
 
 def instance_on(database: Database, node: str) -> str:
     """Return the name of the instance of the replicas' group on a node."""
-    return str(database.call.session.call("Group", "instance", database.replica_group, node))
+    return str(database.call.session.call(api.group.instance(database.replica_group, node)))
 
 
 def start_primary(database: Database, node: str) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc import api
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.render import Screen
 from cluster_cli.session import WaitState
@@ -49,7 +50,7 @@ def reinit(call: Call, group: str, node: str) -> Screen:
         _await_out_of_sync(database, node)
         database.set({"Discard": found["code"]})
     finally:
-        call.session.change("Group", "online", instance)
+        call.session.change(api.group.online(instance))
     call.session.clear_notes()
     done = database.await_group("online", instance, optional=True)
     return Screen(text=f"The replica on {node} {'has new data' if done else 'is being rebuilt'}.", data=result)

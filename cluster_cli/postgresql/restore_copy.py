@@ -9,7 +9,9 @@ from typing import Any, Final
 
 import click
 
-from cluster_cli.grammar.syntax import Assignment, Option
+from clussvc import api
+from clussvc.api.arguments import Assigned
+from cluster_cli.grammar.syntax import Option
 from cluster_cli.postgresql.data_exchange import DataExchange, recorded_in_sync
 from cluster_cli.postgresql.database import Database, failure
 
@@ -19,7 +21,7 @@ _NOT_INHERITED: Final = re.compile(r"\s*(archive_|restore_command|recovery_|max_
 
 def group_exists(source: Database, name: str) -> bool:
     """Return whether the cluster has a group of this name."""
-    return any(each["name"].casefold() == name.casefold() for each in source.call.session.call("Group", "status"))
+    return any(each["name"].casefold() == name.casefold() for each in source.call.session.call(api.group.status()))
 
 
 def create_group(source: Database, name: str, node: str, given: Mapping[str, Any]) -> None:
@@ -34,7 +36,7 @@ def create_group(source: Database, name: str, node: str, given: Mapping[str, Any
     if log := source.properties().get("LogFile"):
         log = str(PurePosixPath(log).with_name(f"postgresql-{name.replace('/', '_')}.log"))
     values["log"] = log or ""
-    assignments = tuple(Assignment(name=key, text=text, parts=(text,)) for key, text in values.items())
+    assignments = tuple(Assigned(name=key, text=text, parts=(text,)) for key, text in values.items())
     template = Option(name="", argument="postgresql-ha", assignments=assignments)
     session = source.call.session
     as_json, session.json = session.json, True  # This leaves out the template's advice to start the group.

@@ -8,7 +8,9 @@ from typing import Any, Final
 
 import click
 
-from cluster_cli.grammar.syntax import Assignment, Option
+from clussvc import api
+from clussvc.api.arguments import Assigned
+from cluster_cli.grammar.syntax import Option
 from cluster_cli.postgresql.database import Database, failure, require_release, run_job
 from cluster_cli.render import Screen
 from cluster_cli.secret_options import read_secret
@@ -43,7 +45,7 @@ def follow(call: Call, group: str, address: str, directory: str | None, port: in
     It serves read-only clients until 'cluster postgresql promote'.
     """
     require_release(call)
-    if any(each["name"].casefold() == group.casefold() for each in call.session.call("Group", "status")):
+    if any(each["name"].casefold() == group.casefold() for each in call.session.call(api.group.status())):
         remedy = "Choose another name, or see 'cluster postgresql status' if it is the standby cluster."
         raise failure(f"The group {group} exists already. {remedy}", "bad-argument")
     values, directory = _source_values(**source), directory or f"/var/lib/postgresql/{group}"
@@ -51,11 +53,11 @@ def follow(call: Call, group: str, address: str, directory: str | None, port: in
     if call.dry_run:
         return Screen(text=f"Every node that is up can follow the source into {directory}.", data={"group": group})
     template = {"address": address, "folder": directory, "port": str(port), "new": "0"}
-    assigned = tuple(Assignment(name=name, text=text, parts=(text,)) for name, text in template.items())
+    assigned = tuple(Assigned(name=name, text=text, parts=(text,)) for name, text in template.items())
     call.run("group", group, create=True, template=Option(name="", argument="postgresql-ha", assignments=assigned))
     database = Database(call, group)
     database.set(values)
-    call.session.change("Group", "online", group)
+    call.session.change(api.group.online(group))
     call.session.clear_notes()
     for name in (database.replica_group, group):
         if not database.await_group("online", name, optional=True):
@@ -64,7 +66,7 @@ def follow(call: Call, group: str, address: str, directory: str | None, port: in
 
 
 def _source_values(
-    *, source: str | None, stanza: str | None, options: Sequence[Assignment], secrets: Sequence[str], **given: Any
+    *, source: str | None, stanza: str | None, options: Sequence[Assigned], secrets: Sequence[str], **given: Any
 ) -> dict[str, Any]:
     if not source and not stanza:
         raise click.UsageError("Give --source, or --stanza with --repository, or both.")
@@ -86,7 +88,7 @@ def _source_values(
 
 def _check_nodes(call: Call, values: Mapping[str, Any]) -> None:
     problems: dict[str, list[str]] = {}
-    for node in call.session.call("Node", "status"):
+    for node in call.session.call(api.node.status()):
         if node["state"] != "Down":
             call.busy(f"Checking {node['name']}...")
             for problem in run_job(call, "", node["name"], "standby.check_source", {"given": values}):
@@ -126,7 +128,7 @@ def promote(call: Call, group: str, waits: bool) -> Screen:
     database.change_group("offline", database.group)
     values = {"Standby": 0, **dict.fromkeys(name for name in properties if name.startswith("Source"))}
     # One atomic change, so that an interruption cannot leave the promotion to a node with less WAL.
-    call.session.change_many([database.change_of(values), ("Group", "online", database.group, state["node"])])
+    call.session.change_many([database.change_of(values), api.group.online(database.group, state["node"])])
     database.await_group("online", database.group)
     call.session.clear_notes()
     call.session.advise("Keep the source stopped. Set up backups with 'cluster postgresql setup-backups'.")

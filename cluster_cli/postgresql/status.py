@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc import api
 from cluster_cli.postgresql.database import Database
 from cluster_cli.render import Screen
 from cluster_cli.verbs import databases, overview, tables, terminal
@@ -23,7 +24,7 @@ def status(call: Call, group: str, check: bool) -> Screen:
     """Show the role, state and lag of each server, and the last backup."""
     parts = Database(call, group)
     names = (parts.group, parts.replica_group, *parts.reader_groups)
-    own, *others = (call.session.call("Group", "health", name) for name in names)
+    own, *others = (call.session.call(api.group.health(name)) for name in names)
     database, problems = own["database"], [*own["problems"]]
     problems += [each for other in others for each in other["problems"] if each not in problems]
     health = "degraded" if own["health"] == "ok" and any(each["health"] != "ok" for each in others) else own["health"]

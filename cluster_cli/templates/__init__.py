@@ -21,6 +21,9 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from clussvc import api
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Change
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.mirrors import PHYSICAL_DISK
@@ -113,29 +116,29 @@ class Template:
     reset_connections: bool = False
     """Its addresses get ResetConnections=1 where the cluster's functional level allows that."""
 
-    def resources_for(self, group: str, given: Mapping[str, str], *, level: int = LEVEL_MAX) -> list[tuple[Any, ...]]:
+    def resources_for(self, group: str, given: Mapping[str, str], *, level: int = LEVEL_MAX) -> list[Change]:
         """Return the changes that fill the new group and create any additional groups, at this functional level.
 
         Raises CommandFailed with a list of all problems in the values.
         """
         known = self._complete(group, self._with_mirror_as_disk(given))
-        groups: list[tuple[Any, ...]] = []
-        wanted: list[tuple[Any, ...]] = []
+        groups: list[Change] = []
+        wanted: list[Change] = []
         for more in (each for each in self.groups if not each.when or known[each.when]):
             common = [_assigned(each, _substituted(str(text), known)) for each, text in more.common.items()]
             name = _substituted(more.name, known)
-            groups += [("Group", "create", name, None)] if name != group else []
-            groups.append(("Group", "set_properties", name, common, []))
-            wanted += [("Group", "online", name, None)] if more.online else []
+            groups += [api.group.create(name, None)] if name != group else []
+            groups.append(api.group.set_properties(name, common, []))
+            wanted += [api.group.online(name, None)] if more.online else []
         parts = [one for part in self.resources for one in self._expanded(part, known)]
-        created: list[tuple[Any, ...]] = []
+        created: list[Change] = []
         for one in parts:
             resets = self.reset_connections and level >= 2 and one.part.type in (ADDRESS_TYPE, "IPv6 Address")
             texts = {**one.part.private, RESET_CONNECTIONS: 1} if resets else one.part.private
             private = [_assigned(each, _substituted(str(text), one.known)) for each, text in texts.items()]
             common = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.common.items()]
             group_name = _substituted(one.part.group, known)
-            created.append(("Resource", "create", one.name, one.part.type, group_name, False, common, private))
+            created.append(api.resource.create(one.name, one.part.type, group_name, False, common, private))
         return groups + created + self._dependencies(parts, known) + wanted
 
     def check_shared_groups(self, group: str, given: Mapping[str, str], existing: Collection[str]) -> None:
@@ -164,19 +167,19 @@ class Template:
         elif not part.when or known[part.when]:
             yield _Planned(name=name, part=part, known=known)
 
-    def _dependencies(self, parts: list[_Planned], known: Mapping[str, str]) -> list[tuple[Any, ...]]:
+    def _dependencies(self, parts: list[_Planned], known: Mapping[str, str]) -> list[Change]:
         """Return the changes that link the resources. Of several addresses, a dependent needs any one."""
-        links: list[tuple[Any, ...]] = []
+        links: list[Change] = []
         unused = {each.name: each.one_of for each in parts if each.one_of}
         for one in parts:
             needs = (_substituted(each, known) for each in one.part.needs)
             below = [each for need in needs for each in parts if _substituted(each.part.name, known) == need]
-            links += [("Resource", "add_dependency", one.name, each.name) for each in below]
+            links += [api.resource.add_dependency(one.name, each.name) for each in below]
             choices = [[each.name for each in below if each.one_of == value] for value in self.values]
             choices = [names for names in choices if names[1:]]
             if choices:
                 expression = format_expression(itertools.product(*choices))
-                links.append(("Resource", "set_alternatives", one.name, expression))
+                links.append(api.resource.set_alternatives(one.name, expression))
                 unused = {name: value for name, value in unused.items() if all(name not in each for each in choices)}
         for value in unused.values():
             remedy = "Add name=, or give" if value == "address" and "name" in self.values else "Give"
@@ -369,6 +372,5 @@ def _address_values(name: str, text: str) -> dict[str, str]:
     }
 
 
-def _assigned(name: str, text: str) -> dict[str, Any]:
-    """Convert a property to the wire format of the API."""
-    return {"name": name, "text": text, "parts": list(split_list(text)), "format": None}
+def _assigned(name: str, text: str) -> Assigned:
+    return Assigned(name=name, text=text, parts=split_list(text))

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
 import click
 
+from clussvc.api.arguments import Assigned
 from clussvc.model.user_input import units
-from cluster_cli.grammar.syntax import Assignment, split_list
+from cluster_cli.grammar.syntax import split_list
 from cluster_cli.verbs.call import Call
 
 if TYPE_CHECKING:
@@ -62,8 +63,8 @@ class Setting(Word):
             # The word may be a part of a secret that the shell has split, so it is not quoted.
             self.fail("each must have the form NAME=VALUE; quote values that contain spaces.", param, ctx)
         if edit := re.fullmatch(r"(.*,\s*(?:grant|deny|set|revoke)\b.*):security", text, re.IGNORECASE):
-            return Assignment(name=name.strip(), text=edit[1], parts=split_list(edit[1]), format="security")
-        return Assignment(name=name.strip(), text=text, parts=split_list(text))
+            return Assigned(name=name.strip(), text=edit[1], parts=split_list(edit[1]), format="security")
+        return Assigned(name=name.strip(), text=text, parts=split_list(text))
 
 
 GROUP: Final = Word("group")

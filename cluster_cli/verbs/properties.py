@@ -9,10 +9,13 @@ from typing import Any, Final
 
 import click
 
+from clussvc import api
+from clussvc.api.arguments import Assigned
+from clussvc.api.owners import Owner
 from clussvc.model.security.secrets import MASK
 from clussvc.model.user_input import units
 from cluster_cli.commands import common
-from cluster_cli.grammar.syntax import Assignment, Option
+from cluster_cli.grammar.syntax import Option
 from cluster_cli.render import Screen, printable
 from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import tables, terminal
@@ -52,7 +55,7 @@ def add_commands(subject: Subject, kind: str, name_type: Word | None) -> None:
     @PRIVATE
     @secrets
     def set_(
-        call: Call, settings: Sequence[Assignment], private: bool, secret_files: Sequence[str] = (), **name: str
+        call: Call, settings: Sequence[Assigned], private: bool, secret_files: Sequence[str] = (), **name: str
     ) -> Screen:
         """Set properties. Durations and sizes take units, as in 15min or 2GiB."""
         return Properties(call, kind, *name.values(), private=private).set(settings, secret_files)
@@ -75,7 +78,7 @@ class Properties:
 
     def __init__(self, call: Call, kind: str, *name: str, private: bool = False) -> None:
         self._call, self._kind, self._name, self._private = call, kind, name, private
-        self._served = common.OBJECT_OF_KIND[kind]
+        self._owner = Owner(kind, name)
         self._subject = f"{kind} '{name[0]}'" if name else "the cluster"
 
     def rows(self) -> list[dict[str, Any]]:
@@ -109,7 +112,7 @@ class Properties:
             raise CommandFailed(87, message, "property-not-found")
         return min(found, key=lambda row: row["read_only"])
 
-    def set(self, settings: Sequence[Assignment], secret_files: Sequence[str] = ()) -> Screen:
+    def set(self, settings: Sequence[Assigned], secret_files: Sequence[str] = ()) -> Screen:
         """Set properties in one atomic change."""
         if not settings and not secret_files:
             raise click.UsageError("Give at least one NAME=VALUE.")
@@ -185,11 +188,8 @@ class Properties:
         if not (shared.assignments or shared.names):
             return self._call.run(self._kind, *self._name, privproperties=own)
         session = self._call.session
-        changes = [
-            (self._served, method, *self._name, common.wire_assignments(part.assignments), list(part.names))
-            for method, part in (("set_properties", shared), ("set_private", own))
-        ]
-        common.assess_properties(shared, session, self._served, self._name)
+        changes = [self._owner.set(part.assignments, part.names, private=part is own) for part in (shared, own)]
+        common.assess_properties(shared, session, self._owner)
         session.change_many(changes)
         if session.collected:
             from cluster_cli.commands import configuration
@@ -220,7 +220,7 @@ class Properties:
         return list(self._call.run(self._kind, *self._name, properties=True).data)
 
     def _private_rows(self) -> list[dict[str, Any]]:
-        return list(self._call.session.call(self._served, "private", *self._name))
+        return list(self._call.session.call(self._owner.properties(private=True)))
 
     def _private_quantities(self) -> Mapping[str, units.Quantity]:
         if self._kind != "resource":
@@ -228,11 +228,11 @@ class Properties:
         return quantities_of_type(self._call, self._type())
 
     def _type(self) -> str:
-        return str(self._call.session.call("Resource", "status", *self._name)[0]["type"])
+        return str(self._call.session.call(api.resource.status(*self._name))[0]["type"])
 
 
 def _declarations(call: Call, type_name: str) -> list[dict[str, Any]]:
-    (info,) = call.session.call("ResourceType", "types", type_name)
+    (info,) = call.session.call(api.resource_type.types(type_name))
     return list(info["private"])
 
 
@@ -242,12 +242,12 @@ def quantities_of_type(call: Call, type_name: str) -> dict[str, units.Quantity]:
     return {each["name"].casefold(): units.declared(each["name"], each["kind"], each["doc"]) for each in declared}
 
 
-def has_units(settings: Sequence[Assignment]) -> bool:
+def has_units(settings: Sequence[Assigned]) -> bool:
     """Return whether a value may have a unit, so that the declarations are worth a query."""
     return any(_WITH_UNIT.match(each.text) for each in settings)
 
 
-def converted(settings: Sequence[Assignment], quantities: Mapping[str, units.Quantity]) -> tuple[Assignment, ...]:
+def converted(settings: Sequence[Assigned], quantities: Mapping[str, units.Quantity]) -> tuple[Assigned, ...]:
     """Convert the values with units, which a node of release 0.3.0 or older cannot do. Raises CommandFailed."""
     result = []
     for each in settings:
@@ -261,7 +261,7 @@ def converted(settings: Sequence[Assignment], quantities: Mapping[str, units.Qua
     return tuple(result)
 
 
-def refuse_repetitions(settings: Sequence[Assignment]) -> None:
+def refuse_repetitions(settings: Sequence[Assigned]) -> None:
     """Refuse two different values for one name."""
     seen: dict[str, str] = {}
     for each in settings:
@@ -270,7 +270,7 @@ def refuse_repetitions(settings: Sequence[Assignment]) -> None:
 
 
 def of_new_object(
-    kind: str, settings: Sequence[Assignment], quantities: Callable[[], Mapping[str, units.Quantity]] = dict
+    kind: str, settings: Sequence[Assigned], quantities: Callable[[], Mapping[str, units.Quantity]] = dict
 ) -> dict[str, Option]:
     """Split the settings of an object that is being created into the options for common and private properties."""
     refuse_repetitions(settings)

@@ -8,6 +8,7 @@ import pytest
 
 from clussvc.admin.document import changes_to, document_of, with_aliases
 from clussvc.admin.server import AdminServer
+from clussvc.api.requests import plain
 from clussvc.model.aliases import ALIASES, resolve_alias
 from clussvc.resources.types.catalogue import BUILT_IN, TypeCatalogue
 from cluster_cli import templates
@@ -72,7 +73,7 @@ def test_a_document_may_use_aliases(access, cluster):
 
     document["groups"]["SQL"]["Resources"]["New"] = {"Type": "PostgreSQL Replica"}
     ((_, method, arguments, _),) = changes_to(access.config(), document, prune=False)
-    assert (method, arguments[:2]) == ("create", ["New", "PostgreSQL Copy"])
+    assert (method, arguments[:2]) == ("create", ("New", "PostgreSQL Copy"))
 
 
 def test_a_real_name_takes_precedence_over_an_alias():
@@ -112,14 +113,14 @@ def test_an_export_has_aliases_only_if_every_node_can_apply_them(access, cluster
 def test_the_replaced_template_is_not_offered_and_differs_only_in_its_names_and_the_log(cluster):
     values = {"address": "192.0.2.50/24", "read": "192.0.2.51/24", "password": "secret"}
     old, new = (templates.find(name).resources_for("DB", values) for name in ("postgresql-copies", "postgresql-ha"))
-    replica = next(change for change in new if change[:3] == ("Resource", "create", "DB Replica"))
-    assert "LogFile" == replica[-1].pop()["name"]
-    renamed = json.dumps(old)
+    replica = next(change for change in new if change.args[:1] == ("DB Replica",))
+    assert "LogFile" == replica.argument("private").pop().name
+    renamed = json.dumps(plain(old))
     for before, after in (("Copies", "Replicas"), ("Copy", "Replica"), ("Leader", "Primary")):
         assert f'"DB {before}"' in renamed
         renamed = renamed.replace(f'"DB {before}"', f'"DB {after}"')
 
-    assert renamed == json.dumps(new)
+    assert renamed == json.dumps(plain(new))
     listed = cluster("template", "list")
     assert "postgresql-ha" in listed and "postgresql-copies" not in listed
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import inspect
+import itertools
 import re
 from collections.abc import Callable
 from pathlib import Path
 
-from clussvc.admin.handlers.registry import HANDLERS
+from clussvc import api
+from clussvc.api.requests import ChangeType
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/api.md"
 HEAD = "## All methods\n"
@@ -26,14 +28,14 @@ def description(method: Callable[..., object]) -> str:
 def page() -> str:
     """Return the page, with everything after ``HEAD`` generated anew."""
     parts = [PAGE.read_text().partition(HEAD)[0], HEAD, INTRODUCTION]
-    for name, handler in HANDLERS.items():
+    for name, declarations in itertools.groupby(api.declarations(), lambda each: each.object):
         parts.append(f"\n### {name}\n\n")
-        for method in (each for each in vars(handler).values() if hasattr(each, "_role")):
-            _, *parameters = inspect.signature(method).parameters.values()
+        for declared in declarations:
+            parameters = inspect.signature(declared.function).parameters.values()
             arguments = ", ".join(each.name if each.default is each.empty else f"[{each.name}]" for each in parameters)
-            how = "change" if method._changes else "call"
-            signature = f"{method.__name__}({arguments})"
-            parts.append(f"- **`{signature}`** ({how}, {method._role.word}). {description(method)}\n")
+            how = "change" if isinstance(declared, ChangeType) else "call"
+            signature = f"{declared.method}({arguments})"
+            parts.append(f"- **`{signature}`** ({how}, {declared.role.word}). {description(declared.function)}\n")
     return "".join(parts)
 
 

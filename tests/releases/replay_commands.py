@@ -57,7 +57,7 @@ def method_arguments():
     return {
         f"{name}.{method}": list(inspect.signature(function).parameters)
         for name, handler in handlers.items()
-        for method, function in inspect.getmembers(handler, lambda each: hasattr(each, "_role"))
+        for method, function in inspect.getmembers(handler, lambda each: getattr(each, "_pyroExposed", False))
     }
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from benchmarks.peers.placement.ours import Cluster, Stuck
 from benchmarks.peers.placement.scheduler import Scheduler, parse
 from benchmarks.peers.placement.situation import Placement, Situation, nodes_of
+from clussvc import api
 from cluster_cli.pacemaker.plan import ImportPlan
 
 
@@ -28,7 +29,7 @@ def compare(text: str, plan: ImportPlan, cache: Path | None = None) -> Result:
         cluster = Cluster.with_nodes(plan.nodes)
         cluster.change(each for each in plan.changes() if each not in plan.fence_changes)
         cluster.settle()
-        cluster.change(("Group", "online", each.name) for each in plan.groups)
+        cluster.change(api.group.online(each.name) for each in plan.groups)
         running = comparison.step("all nodes up", cluster, None)
         for node in plan.nodes if len(plan.nodes) > 1 else ():
             comparison.step(f"{node} returns", comparison.step(f"{node} down", running, node), None)

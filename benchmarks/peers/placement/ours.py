@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final, cast
+from typing import Final, cast
 
 from benchmarks.peers.placement.situation import PROMOTED, Placement
 from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role
+from clussvc.api.requests import Change
 from clussvc.constraints.availability import stopping_dependents
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply
@@ -82,12 +83,12 @@ class Cluster:
         self._config = replace(applied.config, recent={})
         return applied.refusal
 
-    def change(self, changes: Iterable[Sequence[Any]]) -> None:
+    def change(self, changes: Iterable[Change]) -> None:
         """Make changes as an administrator. Raises Stuck."""
         access = cast("ClusterAccess", self)
         handler = HANDLERS["Cluster"](access, Caller(who="root", role=Role.ADMINISTRATOR, local=True), HANDLERS)
-        for number, (kind, method, *arguments) in enumerate(changes):
-            answer = handler.change_method(access, kind, method)(f"change-{number}", *arguments)
+        for number, (kind, method, arguments, keywords) in enumerate(changes):
+            answer = handler.change_method(access, kind, method)(f"change-{number}", *arguments, **keywords)
             if "report" in answer:
                 raise Stuck(answer["report"]["message"])
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from clussvc import api
 from clussvc.admin import values
 from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import (
@@ -30,9 +31,9 @@ from clussvc.admin.document.layout import (
 )
 from clussvc.admin.document.references import References, reference_changes, references_of, shared_references
 from clussvc.admin.list_values import as_declared
-from clussvc.admin.many import Change
 from clussvc.admin.restore.steps import property_batches, size_of
-from clussvc.admin.values import Assigned
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Change
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
@@ -159,7 +160,7 @@ class _Planner:
                 raise BadDocument(f"{where}: {name} must be a text; put its value in quotes")
             wanted[str(name)] = None if value is None else str(value)
         if changed := {name: value for name, value in wanted.items() if node.attributes.get(name) != value}:
-            yield "Node", "set_attributes", [node.name, changed], {}
+            yield api.node.set_attributes(node.name, changed)
 
     def _removed(self, members: Sequence[tuple[str, str, Plain]]) -> Iterator[Change]:
         """Yield the deletions of resources and fence devices, dependents before their providers."""
@@ -167,12 +168,12 @@ class _Planner:
         gone = [one for one in self._config.resources.values() if self._is_deleted("resource", one, named)]
         while gone:
             needed = {provider for one in gone for provider in one.depends_on}
-            yield from (("Resource", "delete", [one.name], {}) for one in gone if one.id not in needed)
+            yield from (api.resource.delete(one.name) for one in gone if one.id not in needed)
             gone = [one for one in gone if one.id in needed]
         named = {name.casefold() for name in self._section("fence devices")}
         for device in self._config.fence_devices.values():
             if self._is_deleted("fence", device, named):
-                yield "Fence", "delete", [device.name], {}
+                yield api.fence.delete(device.name)
 
     def _removed_groups(
         self, groups: Mapping[str, Plain], members: Sequence[tuple[str, str, Plain]]
@@ -188,7 +189,7 @@ class _Planner:
         for group in self._config.groups.values():
             if group.id != self._config.default_group and self._is_deleted("group", group, named):
                 turn = 2 if group.id in with_instances else 1 if group.id in kept else 0
-                deletions[turn].append(("Group", "delete", [group.name], {}))
+                deletions[turn].append(api.group.delete(group.name))
         return deletions
 
     def _is_deleted(self, kind: str, item: Group | Resource | FenceDevice, named: set[str]) -> bool:
@@ -204,7 +205,7 @@ class _Planner:
             # A resource can move only between groups on the same node.
             moving = (self._config.resource_named(each) for each in entry.get(RESOURCES) or {})
             owners = [self._config.groups[each.group].owned for each in moving if each is not None]
-            yield "Group", "create", [name, *(self._config.node_name(each) for each in owners[:1] if each)], {}
+            yield api.group.create(name, *(self._config.node_name(each) for each in owners[:1] if each))
             group = Group(id=GroupId(""), name=name)
         yield from self._values(
             "Group", (name,), group, _without(entry, RESOURCES, PREFERRED_OWNERS, WISH, *REFERENCE_PROPERTIES)
@@ -212,7 +213,7 @@ class _Planner:
         if PREFERRED_OWNERS in entry:
             wanted = self._nodes(f"group {name}", entry[PREFERRED_OWNERS])
             if wanted != group.preferred_owners:
-                yield "Group", "set_owners", [name, [*map(self._config.node_name, wanted)]], {}
+                yield api.group.set_owners(name, [*map(self._config.node_name, wanted)])
 
     def _references(self, name: str, entry: Plain) -> tuple[References, References]:
         """Return the present and the wanted references of a group to other groups."""
@@ -266,23 +267,16 @@ class _Planner:
             blank = Resource(id=ResourceId(""), name=name, type=self._type(entry[TYPE]), group=GroupId(""))
             common, private = self._split(blank, own)
             separate = str(entry.get(SEPARATE) or 0).casefold() not in ("0", "no", "false", "off")
-            first, *later = (
-                [_wire_assignment(private[each]) for each in names] for names in _property_batches(blank, private)
-            )
-            yield (
-                "Resource",
-                "create",
-                [name, blank.type, group, separate, [*map(_wire_assignment, common.values())], first],
-                {},
-            )
-            yield from (("Resource", "set_private", [name, given, []], {}) for given in later)
+            first, *later = (_present(private[each] for each in names) for names in _property_batches(blank, private))
+            yield api.resource.create(name, blank.type, group, separate, _present(common.values()), first)
+            yield from (api.resource.set_private(name, given, []) for given in later)
             return
         if entry.get(TYPE) and self._type(entry[TYPE]).casefold() != resource.type.casefold():
             reason = f"is of type {display_name(resource.type)}; delete it before creating it as {entry[TYPE]}"
             raise BadDocument(f"resource {name!r} {reason}")
         current_group = self._config.groups[resource.group].name
         if current_group.casefold() != group.casefold():
-            yield "Resource", "move", [name, group], {}
+            yield api.resource.move(name, group)
         settable = {SEPARATE: entry[SEPARATE]} if SEPARATE in entry and self._config.level else {}
         yield from self._values("Resource", (name,), resource, own | settable)
 
@@ -294,8 +288,8 @@ class _Planner:
         wanted = _listed(entry[DEPENDENCIES], self._is_resource)
         more, less = (wanted, present) if adding else (present, wanted)
         known = {each.casefold() for each in less}
-        method = "add_dependency" if adding else "remove_dependency"
-        yield from (("Resource", method, [name, each], {}) for each in more if each.casefold() not in known)
+        change = api.resource.add_dependency if adding else api.resource.remove_dependency
+        yield from (change(name, each) for each in more if each.casefold() not in known)
 
     def _is_resource(self, name: str) -> bool:
         in_document = (group.get(RESOURCES) or {} for group in self._section("groups").values())
@@ -309,7 +303,7 @@ class _Planner:
         if (ALTERNATIVES in entry or (self._prune and DEPENDENCIES in entry)) and either != former.get(
             ALTERNATIVES, ""
         ):
-            yield "Resource", "set_alternatives", [name, either], {}
+            yield api.resource.set_alternatives(name, either)
         if POSSIBLE_OWNERS in entry:
             yield from self._possible_owners(
                 name, resource.possible_owners if resource else None, entry[POSSIBLE_OWNERS]
@@ -323,10 +317,10 @@ class _Planner:
         every = entry in (EVERY_NODE, [EVERY_NODE], None)
         wanted = nodes if every else {*self._nodes(f"resource {name}", entry)}
         if wanted == nodes and every != (present is None) and self._config.level >= 2:
-            yield "Resource", "set_all_owners", [name, not every], {}
+            yield api.resource.set_all_owners(name, not every)
             return
-        for method, some in (("add_owner", wanted - now), ("remove_owner", now - wanted)):
-            yield from (("Resource", method, [name, self._config.node_name(node)], {}) for node in sorted(some))
+        for change, some in ((api.resource.add_owner, wanted - now), (api.resource.remove_owner, now - wanted)):
+            yield from (change(name, self._config.node_name(node)) for node in sorted(some))
 
     def _fence_devices(self) -> Iterator[Change]:
         for name, entry in self._section("fence devices").items():
@@ -337,8 +331,8 @@ class _Planner:
             if not entry.get(NODE) or not entry.get(AGENT):
                 raise BadDocument(f"the new fence device {name!r} needs a {NODE} and an {AGENT}")
             blank = FenceDevice(id=FenceDeviceId(""), name=name, node=NodeId(0), agent=str(entry[AGENT]))
-            given = [[*map(_wire_assignment, one.values())] for one in self._split(blank, _without(entry, NODE, AGENT))]
-            yield "Fence", "create", [name, str(entry[NODE]), str(entry[AGENT]), *given], {}
+            given = [_present(one.values()) for one in self._split(blank, _without(entry, NODE, AGENT))]
+            yield api.fence.create(name, str(entry[NODE]), str(entry[AGENT]), *given)
 
     def _desired_state(self, object_: str, name: str, item: Group | Resource | None, entry: Plain) -> Iterator[Change]:
         """Yield the change of the desired state. A new object whose secrets were omitted stays offline."""
@@ -368,10 +362,10 @@ class _Planner:
         common, private = self._split(item, entry, whole=whole)
         parts = [("set_private", {key: private[key] for key in names}) for names in _property_batches(item, private)]
         for method, wanted in (("set_properties", common), *parts):
-            given = [_wire_assignment(one) for one in wanted.values() if one is not None]
+            given = _present(wanted.values())
             reset = [key for key, one in wanted.items() if one is None]
             if given or reset:
-                yield object_, method, [*name, given, reset], _expected(object_, method, item, wanted)
+                yield Change(object_, method, (*name, given, reset), _expected(object_, method, item, wanted))
 
     def _split(
         self, item: ConfigObject, entry: Plain, *, whole: bool = True
@@ -419,9 +413,7 @@ class _Planner:
 def _property_batches(item: ConfigObject, wanted: Mapping[str, Assigned | None]) -> list[list[str]]:
     """Group the names of the changed private properties into batches that each fit into one Raft log entry."""
     before = {name.casefold(): value for name, value in item.private.items()}
-    return property_batches(
-        {name: size_of([one and _wire_assignment(one), before.get(name.casefold())]) for name, one in wanted.items()}
-    )
+    return property_batches({name: size_of([one, before.get(name.casefold())]) for name, one in wanted.items()})
 
 
 def _file_decides(item: ConfigObject, name: str, *, removing: bool) -> bool:
@@ -461,11 +453,11 @@ def _expected(object_: str, method: str, item: ConfigObject, wanted: Iterable[st
         assert isinstance(item, Group)
         known = {definition.name.casefold(): (definition.name, value) for definition, value in common_values(item)}
         there = [known[name.casefold()] for name in wanted if name.casefold() in known]
-        return {"expected": [_wire_assignment(_assigned(*each)) for each in there]}
+        return {"expected": _present(_assigned(*each) for each in there)}
     present = {name.casefold(): (name, value) for name, value in item.private.items()}
     there = [present[name.casefold()] for name in wanted if name.casefold() in present]
     absent = [name for name in wanted if name.casefold() not in present]
-    return {"expected": [_wire_assignment(_assigned(*each, private=True)) for each in there], "expected_absent": absent}
+    return {"expected": _present(_assigned(*each, private=True) for each in there), "expected_absent": absent}
 
 
 def _without(entry: Plain, *names: str) -> Plain:
@@ -499,10 +491,8 @@ def _assigned(name: str, value: object, *, private: bool = False) -> Assigned | 
     return Assigned(name=name, text=text, parts=parts, format=kind if private else None)
 
 
-def _wire_assignment(one: Assigned | None) -> Plain:
-    """Convert to the wire format of the API."""
-    assert one is not None
-    return {"name": one.name, "text": one.text, "parts": list(one.parts), "format": one.format}
+def _present(assignments: Iterable[Assigned | None]) -> list[Assigned]:
+    return [assignment for assignment in assignments if assignment is not None]
 
 
 def _checkpoint_changes(name: str, entry: Plain, former: Mapping[str, Any]) -> Iterator[Change]:
@@ -515,9 +505,9 @@ def _checkpoint_changes(name: str, entry: Plain, former: Mapping[str, Any]) -> I
     wanted = {key: [*map(normalize_path, _listed(entry[key], paths.__contains__))] for key, paths in present.items()}
     kept = {path for paths in wanted.values() for path in paths}
     for key, paths in wanted.items():
-        for method, some in (
-            ("add_checkpoints", [path for path in paths if path not in present[key]]),
-            ("remove_checkpoints", [path for path in present[key] if path not in kept]),
+        for change, some in (
+            (api.resource.add_checkpoints, [path for path in paths if path not in present[key]]),
+            (api.resource.remove_checkpoints, [path for path in present[key] if path not in kept]),
         ):
             if some:
-                yield "Resource", method, [name, some, key == KEYS], {}
+                yield change(name, some, key == KEYS)

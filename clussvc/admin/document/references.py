@@ -7,9 +7,10 @@ new ones once all its groups exist. Each intermediate graph is then part of the 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
-from clussvc.admin.many import Change
+from clussvc import api
+from clussvc.api.arguments import Assigned, assigned
+from clussvc.api.requests import Change
 from clussvc.constraints.dependencies import FOLLOWS, KINDS, REFERENCE_PROPERTIES
 from clussvc.model.config import Group
 
@@ -34,12 +35,12 @@ def shared_references(present: References, wanted: References) -> References:
 def reference_changes(group: str, old: References, new: References) -> Iterator[Change]:
     """Yield the change from the old to the new references, if they differ. The old ones are its precondition."""
     if keys := [key for key in new if _folded(old[key]) != _folded(new[key])]:
-        yield "Group", "set_properties", [group, _assignments(new, keys), []], {"expected": _assignments(old, keys)}
+        yield api.group.set_properties(group, _assignments(new, keys), [], expected=_assignments(old, keys))
 
 
 def _folded(names: Sequence[str]) -> list[str]:
     return [*dict.fromkeys(each.strip().casefold() for each in names if each.strip())]
 
 
-def _assignments(references: References, keys: Sequence[str]) -> list[dict[str, Any]]:
-    return [{"name": key, "text": ",".join(references[key]), "parts": [*references[key]]} for key in keys]
+def _assignments(references: References, keys: Sequence[str]) -> list[Assigned]:
+    return [assigned(key, [*references[key]]) for key in keys]

@@ -1,8 +1,8 @@
 """Base class of the API request handlers: authorization, argument checks, retries and name look-up.
 
-A handler serves one connection and knows its caller. Every exposed method is decorated with :func:`query` or
-:func:`change`. These check the required role and the argument types, and turn every outcome into a plain mapping (see
-:mod:`clussvc.admin.wire`), so no exception leaves a handler. A test checks that every method has a role.
+A handler serves one connection and knows its caller. Every exposed method names its declaration in
+:mod:`clussvc.api` with :func:`answers` or :func:`makes`. These check the declared role and argument types, and turn
+every outcome into a plain mapping (see :mod:`clussvc.admin.wire`), so no exception leaves a handler.
 
 The first argument of a change is a request id *made by the client*, which makes a retry after a lost connection safe.
 The ids of new objects are derived from it, and a request that the cluster has already seen gets its first outcome, even
@@ -28,11 +28,12 @@ import time
 import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Any, Final, TypeVar, cast, get_type_hints
+from typing import Any, Concatenate, Final, ParamSpec, TypeVar, cast
 
 import Pyro5.server
 import structlog
 
+from clussvc import api
 from clussvc.admin.checks.change_effects import mismatch_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
 from clussvc.admin.checks.names import new_name, resolve_name
@@ -40,14 +41,16 @@ from clussvc.admin.checks.probes import start_refusal
 from clussvc.admin.checks.switchovers import switchover_notes
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
+from clussvc.admin.fencing import Fenced
 from clussvc.admin.handlers.request_ids import bind_request
 from clussvc.admin.many import single_claim_refusal
 from clussvc.admin.redaction import redact_answer, redactor_of_call
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.views.stored_output import without_printed_secrets
+from clussvc.api.requests import ChangeType, Declaration, Plain, QueryType
+from clussvc.api.signatures import type_hints
 from clussvc.codec import from_plain, to_plain
 from clussvc.global_update import updates
 from clussvc.global_update.apply.certificates import is_revoked
@@ -85,7 +88,11 @@ _IDENTIFIERS: Final = uuid.UUID("6f0c8b1e-6a0f-4b0e-9d55-2f1d7a6f3b10")
 _BATCH_METHODS: Final = ("change_many", "apply", "undo")
 """Methods that consist of other changes, and so cannot be part of a batch."""
 
-F = TypeVar("F", bound=Callable[..., Any])
+P = ParamSpec("P")
+R = TypeVar("R")
+H = TypeVar("H", bound="Handler")
+Exposed = Callable[..., Plain]
+"""A method as Pyro5 calls it: with arguments that are not checked yet, and with an answer of the wire format."""
 
 
 class Refused(Exception):
@@ -96,29 +103,25 @@ class Refused(Exception):
         self.report = report
 
 
-def query(role: Role = Role.READ_ONLY) -> Callable[[F], F]:
-    """Expose a method that does not change the replicated configuration."""
-    return _exposed(role, changes=False)
+def answers(declared: QueryType[P, R]) -> Callable[[Callable[Concatenate[H, P], R]], Exposed]:
+    """Expose a method as the handler of a query."""
+    return _exposed(declared)
 
 
-def change(role: Role) -> Callable[[F], F]:
-    """Expose a method that returns an update. The update is executed with the request id that precedes the
-    arguments.
-    """
-    return _exposed(role, changes=True)
+def makes(
+    declared: ChangeType[P],
+) -> Callable[[Callable[Concatenate[H, P], Update | DeferredUpdate | Fenced]], Exposed]:
+    """Expose a method as the handler of a change. The update that it returns is executed with the request id."""
+    return _exposed(declared)
 
 
-def _api_name(method: Callable[..., Any]) -> str:
-    """Return a method's name as clients know it, such as ``Group.create``.
+def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
+    changes = isinstance(declared, ChangeType)
 
-    Request ids contain a digest of this name, so it must be the same in every release.
-    """
-    return method.__qualname__.replace("Handler.", ".")
-
-
-def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
-    def decorate(method: F) -> F:
-        signature = inspect.signature(method)
+    def decorate(method: Callable[..., Any]) -> Exposed:
+        assert (method.__name__, method.__defaults__) == (declared.method, declared.function.__defaults__), (
+            declared.name
+        )
 
         @functools.wraps(method)
         def call(self: Handler, *args: Any, **kwargs: Any) -> Plain:
@@ -135,12 +138,12 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                 by_value = self.caller.role is Role.ADMINISTRATOR
                 answer = redact_answer(answer, self.access.redactor(), (args, kwargs), by_value=by_value)
             if changes and "report" in answer and not self.in_batch:
-                _log_refusal(self.caller, _api_name(method), args[1:2], answer["report"])
+                _log_refusal(self.caller, declared.name, args[1:2], answer["report"])
             return answer
 
         def attempt(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
             try:
-                self.require(role)
+                self.require(declared.role)
                 request, self._redacts_output = None, not changes and method.__name__ != "fingerprint"
                 if not changes and kwargs.pop("fresh", False) is not False:
                     self.catch_up()
@@ -149,9 +152,9 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                     if not args:
                         raise Refused(reports.bad_argument("The first argument of a change must be a request id."))
                     request, args = self.request_id(args[0]), args[1:]
-                arguments = _checked(signature, method, args, kwargs)
+                arguments = _checked(declared, args, kwargs)
                 if request is not None:
-                    request = self.bound_request_id(request, _api_name(method), arguments)
+                    request = self.bound_request_id(request, declared.name, arguments)
                     if request in self.config.recent:
                         return self.answer(self.config.recent[request])
                 result = method(self, **arguments)
@@ -164,13 +167,11 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                 return {"report": dto.error_of(error)}
             except Exception:
                 # A bug. Log the traceback, and tell the client only where to find it.
-                log.exception("admin.defect in %s", _api_name(method))
-                message = f"An internal error occurred in {_api_name(method)}; see the service log for details."
+                log.exception("admin.defect in %s", declared.name)
+                message = f"An internal error occurred in {declared.name}; see the service log for details."
                 return {"report": {"code": "internal-error", "status": 1, "message": message, "severity": "error"}}
 
-        call._role = role  # type: ignore[attr-defined]
-        call._changes = changes  # type: ignore[attr-defined]
-        return cast(F, Pyro5.server.expose(call))
+        return cast(Exposed, Pyro5.server.expose(call))
 
     return decorate
 
@@ -200,25 +201,23 @@ def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Pl
         structlog.get_logger().info("admin.refused", method=method, message=message, **{USER_TEXT: True})
 
 
-_hints_of = functools.cache(get_type_hints)
+_signature_of = functools.cache(inspect.signature)
 
 
-def _checked(
-    signature: inspect.Signature, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
-) -> dict[str, Any]:
+def _checked(declared: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, Any]:
     """Return the arguments by name, each converted to the type that the method declares."""
     try:
-        bound = signature.bind(None, *args, **kwargs)
+        bound = _signature_of(declared.function).bind(*args, **kwargs)
     except TypeError as problem:
-        raise Refused(reports.bad_argument(f"{_api_name(method)}: {problem}.")) from problem
-    hints = _hints_of(method)
+        raise Refused(reports.bad_argument(f"{declared.name}: {problem}.")) from problem
+    hints = type_hints(declared)
     checked = {}
     bound.apply_defaults()  # A retry may spell out a default, and is still the same request.
-    for name, value in list(bound.arguments.items())[1:]:
+    for name, value in bound.arguments.items():
         try:
             checked[name] = from_plain(hints[name], value)
         except ClusterError as problem:
-            message = f"{_api_name(method)}: argument {name}: {problem.message}"
+            message = f"{declared.name}: argument {name}: {problem.message}"
             raise Refused(reports.bad_argument(message)) from problem
     return checked
 
@@ -360,11 +359,9 @@ class Handler:
         """Return a change method of any object, bound to that access and this caller; None if there is no
         such method.
         """
-        kind = self.kinds.get(object_)
-        known = getattr(kind, method, None)
-        if kind is None or not getattr(known, "_changes", False) or method in _BATCH_METHODS:
+        if not isinstance(api.find(object_, method), ChangeType) or method in _BATCH_METHODS:
             return None
-        handler = kind(access, self.caller, self.kinds)
+        handler = self.kinds[object_](access, self.caller, self.kinds)
         handler.in_batch = True
         return getattr(handler, method)
 

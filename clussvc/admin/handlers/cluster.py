@@ -7,23 +7,23 @@ import time
 from dataclasses import replace
 from typing import Any
 
-from clussvc import __version__
+from clussvc import __version__, api
 from clussvc.admin.checks import quorum_checks, witness_choice
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import common_changes_of, private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
-from clussvc.admin.many import Change, DryRun, prepare
+from clussvc.admin.many import DryRun, prepare
 from clussvc.admin.own_certificate import expiry_ms_of
 from clussvc.admin.roles import Role, find_role
-from clussvc.admin.values import Assigned
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, recent_tolerance
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Change, Plain
 from clussvc.codec import config_digest, to_plain
 from clussvc.global_update import updates
 from clussvc.global_update.apply.certificates import is_revoked
@@ -83,17 +83,15 @@ def _check(refusal: Report | None) -> None:
 class ClusterHandler(Handler):
     """The cluster as a whole."""
 
-    @query()
+    @answers(api.cluster.status)
     def status(self) -> Plain:
-        """Return the name, quorum and membership as this node sees them."""
         return {
             **dto.cluster_of(self.config, self.access.view()),
             "certificate_ends": dict(self.access.certificate_ends()),
         }
 
-    @query()
+    @answers(api.cluster.version)
     def version(self) -> Plain:
-        """Return the release of this node and the functional level."""
         return {
             "cluster": self.config.name,
             "version": __version__,
@@ -102,20 +100,13 @@ class ClusterHandler(Handler):
             "level_max": LEVEL_MAX,
         }
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.upgrade)
     def upgrade(self) -> Update:
-        """Raise the functional level to the highest that this release supports. Every node must be up and run such a
-        release. Nodes of older releases can no longer join afterwards.
-        """
         built_in = tuple(each for each in self.access.installed_types() if not each.package)
         return updates.SetLevel(level=LEVEL_MAX, types=built_in)
 
-    @query()
+    @answers(api.cluster.progress)
     def progress(self, operation: str, names: list[str] | None = None, wait_ms: int = 0) -> Plain:
-        """Return the progress of an operation on these groups, resources or nodes: ``done``, ``pending`` or ``failed``,
-        with the reason. :mod:`clussvc.groups.progress` lists the operations. The call waits up to ``wait_ms`` (at most
-        30 s) for an answer that is ``final``.
-        """
         known = {each.value: each for each in Operation}
         wanted = known.get(operation)
         if wanted is None:
@@ -130,9 +121,8 @@ class ClusterHandler(Handler):
         # After a node or the cluster has stopped, no further query is possible.
         return {**answer, "stops": self._stops()} if self.config.kills else answer
 
-    @query()
+    @answers(api.cluster.stops)
     def stops(self) -> Plain:
-        """Return the latest ``kills`` during planned stops, and the ``deleted`` resources that are still stopping."""
         return self._stops()
 
     def _stops(self) -> Plain:
@@ -166,35 +156,28 @@ class ClusterHandler(Handler):
             case _:
                 return {config.name: of_quorum(config, view)}
 
-    @query()
+    @answers(api.cluster.quorum)
     def quorum(self) -> Plain:
-        """Return the quorum and the voters. For each node, ``seen_by`` has the reason why it cannot use the quorum disk
-        or witness: empty if it can, None if unknown.
-        """
         return {**dto.quorum_of(self.config, self.access.view()), "seen_by": quorum_checks.device_access(self.access)}
 
-    @query()
+    @answers(api.cluster.properties)
     def properties(self) -> list[Plain]:
-        """Return the common properties."""
         return [dto.property_of(*pair) for pair in common_values(self.config)]
 
-    @query()
+    @answers(api.cluster.private)
     def private(self) -> list[Plain]:
-        """Return the private properties."""
         return private_rows(self.config, self.config)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.shut_down)
     def shut_down(self) -> Update:
-        """Stop all groups cleanly, then the service on every node. Desired states are kept. Needs level 2."""
         if self.config.level < 2:
             message = "Stopping the whole cluster needs functional level 2; run 'cluster /upgrade' first."
             raise Refused(reports.Report(code="not-supported", status=50, message=message))
         stops = tuple(updates.StopNode(node=node.id) for node in self.config.nodes.values() if node.up)
         return updates.Batch(updates=stops, whole=True)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.set_properties)
     def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set common properties. Those in ``reset`` return to their defaults."""
         update = updates.SetClusterProperties(common=common_changes_of(self.config, assigned, reset), quicker=True)
         _check(quorum_checks.profile_level_refusal(self.config, update.common))
         if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
@@ -206,15 +189,8 @@ class ClusterHandler(Handler):
                 self.notes += [f"{each}." for each in tie_warnings(preview.config)]
         return update
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.set_quorum)
     def set_quorum(self, kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", force: bool = False) -> Update:
-        """Change the quorum: its ``kind`` (``majority node set``, ``local quorum`` or ``quorum disk``), the maximum log
-        size on a quorum disk, and the disk lease ``hold_ms`` (-1: from the timing profile). An empty string or 0 leaves
-        a setting unchanged.
-
-        ``place`` is the path or URL of a quorum disk; if it is empty, the smallest suitable disk is used. This node
-        prepares the disk; ``force`` overwrites existing data.
-        """
         known = {each.value: each for each in QuorumKind}
         if kind and kind not in known:
             raise Refused(reports.bad_argument(f"Unknown quorum type {kind!r}; use one of {', '.join(known)}."))
@@ -251,29 +227,20 @@ class ClusterHandler(Handler):
     def _check_leases(self, wanted: Quorum) -> None:
         _check(quorum_checks.timing_refusal(self.access, wanted.timing_of(self.config.timing.profile)))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.renew_log)
     def renew_log(self) -> Update:
-        """Start a new Raft log, so that a node that has lost its log can rejoin."""
         present = self.config.quorum
         if not present.replicated:
             raise Refused(reports.bad_argument(f"A {present.kind.value} has no Raft log to renew."))
         quorum = Quorum(kind=present.kind, generation=present.generation + 1)
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version, anew=True)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.set_witness)
     def set_witness(self, path: str, force: bool = False) -> Any:
-        """Set the file share witness: a directory on a share that every node mounts at this path and that no node
-        serves. An empty path removes the witness. This node prepares the directory. ``force`` accepts a share whose
-        server cannot be determined.
-        """
         return self._new_witness(path, "", force=force) if path else updates.SetWitness(path="", token="")
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.set_witness_store)
     def set_witness_store(self, url: str, credential: str, force: bool = False) -> Any:
-        """Set a witness with a ``witness://``, ``s3://`` or ``azure://`` URL, after testing it. An empty ``url`` only
-        replaces the credential. ``force`` accepts a store without TLS, on a node, or that a node cannot use. Needs
-        level 2.
-        """
         if url:
             return self._new_witness(url, credential, force=force)
         return _accepted(witness_choice.choose_credential(self.access, credential, force=force))
@@ -285,19 +252,16 @@ class ClusterHandler(Handler):
 
         return DeferredUpdate(prepared)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.set_private)
     def set_private(self, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set private properties. Those in ``reset`` are removed."""
         return updates.SetClusterProperties(private=private_changes_of(self.config, assigned, reset))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.cluster.rename)
     def rename(self, new_name: str) -> Update:
-        """Rename the cluster."""
         return updates.Rename(kind="cluster", id="", name=self.new_name("cluster", new_name))
 
-    @change(Role.OPERATOR)
+    @makes(api.cluster.change_many)
     def change_many(self, changes: list[Change]) -> Any:
-        """Make all changes in one log entry, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
         return DeferredUpdate(lambda identifier: self._batch(changes, identifier))
 
     def _batch(self, changes: list[Change], identifier: str) -> Update:
@@ -309,9 +273,8 @@ class ClusterHandler(Handler):
         self.types_checked = True
         return batch
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.cluster.make_join_token)
     def make_join_token(self, node_name: str, valid_s: int) -> str:
-        """Create a one-time join token for a new node. Only its hash is stored."""
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
             raise Refused(reports.bad_argument(f"A token can be valid for 1 to {TOKEN_VALID_S_MAX} seconds."))
         self.require_quorum_if_remote("A join token")
@@ -321,9 +284,8 @@ class ClusterHandler(Handler):
         self.access.audit("join_token", f"A join token for {node_name or 'any node'} was issued.", self.author)
         return created
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.cluster.make_admin_certificate)
     def make_admin_certificate(self, name: str, role: str) -> Plain:
-        """Issue a client certificate with a role, and return it with the nodes' administration addresses."""
         found = find_role(role)
         if found is None:
             known = ", ".join(each.word for each in Role)
@@ -353,9 +315,8 @@ class ClusterHandler(Handler):
         )
         return {"cluster": self.config.name, **created}
 
-    @query()
+    @answers(api.cluster.renew_certificate)
     def renew_certificate(self) -> Plain:
-        """Issue a renewed certificate to the caller, with the same key and role."""
         if not self.caller.certificate:
             raise Refused(reports.bad_argument("A local caller has no certificate to renew."))
         self.require_quorum_if_remote("A renewed certificate")
@@ -373,25 +334,17 @@ class ClusterHandler(Handler):
             expires_ms = 0
         return self.execute(updates.RecordCertificate(name=name, key=key, role=role, expires_ms=expires_ms), None)
 
-    @query()
+    @answers(api.cluster.what_if)
     def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Any:
-        """Simulate an event with the real planner, without changing anything. The arguments are those of ``cluster
-        simulate``.
-        """
         config = quorum_checks.config_with_access(self.access)
         return checked_simulation(self.access, config, self._hypothesis(kind, event, name, to), self._wall_ms())
 
-    @query()
+    @answers(api.cluster.any_node_may_fail)
     def any_node_may_fail(self) -> Any:
-        """Return whether the cluster tolerates the failure of any one node (N+1), and if not, why."""
         return self._tolerance("node")
 
-    @query()
+    @answers(api.cluster.any_may_fail)
     def any_may_fail(self, kind: str, check_now: bool = True) -> Any:
-        """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``.
-
-        A caller that polls should turn off ``check_now``, so that the nodes' last readiness reports are used.
-        """
         if kind not in ("node", "network", "site"):
             raise Refused(reports.bad_argument("Use 'any node', 'any network' or 'any site'."))
         return self._tolerance(kind, check_now=check_now)
@@ -409,21 +362,16 @@ class ClusterHandler(Handler):
 
         return tolerance(assess(self.config, self.access.view()), analyze)
 
-    @query()
+    @answers(api.cluster.next_page)
     def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> Plain:
-        """Return the overview as soon as ``index`` or ``holds_quorum`` changes, or after a few seconds.
-
-        It lists the groups whose names contain ``matching``, and omits the failure tolerance, which can be slow.
-        """
         self._wait_for_change(index, holds_quorum)
         view, config = self.access.view(), self.config
         changed = view.index != index or _may_differ_from_log(view)
         page = to_plain(overview(assess(config, view), lines_max=PAGE_LINES, matching=matching)) if changed else None
         return {**dto.cluster_of(config, view), "page": page}
 
-    @query()
+    @answers(api.cluster.next_status)
     def next_status(self, index: int, holds_quorum: bool) -> Plain:
-        """Return the cluster's status as soon as ``index`` or ``holds_quorum`` changes, or after a few seconds."""
         self._wait_for_change(index, holds_quorum)
         return dto.cluster_of(self.config, self.access.view())
 
@@ -434,11 +382,8 @@ class ClusterHandler(Handler):
                 return
             self.access.wait_for_index(index + 1, PAGE_POLL_MS)
 
-    @query()
+    @answers(api.cluster.overview)
     def overview(self, lines: int = 200, unless: int = -1) -> Plain:
-        """Return the overview: the answering node and its quorum, the owner of each group, and whether any one node can
-        fail. ``page`` is None while the log index equals ``unless`` and the node is a member, for cheap polling.
-        """
         if not 0 <= lines <= LINES_MAX:
             raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
         view, config = self.access.view(), self.config
@@ -476,19 +421,12 @@ class ClusterHandler(Handler):
     def _wall_ms() -> int:
         return time.time_ns() // 1_000_000
 
-    @query()
+    @answers(api.cluster.fingerprint)
     def fingerprint(self) -> Plain:
-        """Return this node's applied log index and a hash of the whole configuration.
-
-        Idle nodes at the same index must have the same hash. While changes arrive, the hash may be of a later index.
-        """
         return {"index": self.access.view().index, "sha256": config_digest(self.config)}
 
-    @query()
+    @answers(api.cluster.measure_timing)
     def measure_timing(self) -> Plain:
-        """Return the worst heartbeat and service delays since the last call, and the timing profiles that tolerate
-        them. Call it once to start measuring, and again for the result.
-        """
         measured = self.access.measure_timing()
         advice = advise(measured, self.config.level)
         return {
@@ -506,9 +444,8 @@ class ClusterHandler(Handler):
             "recommended": next((one.profile for one in advice if one.fits), ""),
         }
 
-    @query()
+    @answers(api.cluster.statistics)
     def statistics(self) -> Plain:
-        """Return the counters of the adapters."""
         return dict(self.access.statistics())
 
 

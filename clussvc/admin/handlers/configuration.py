@@ -8,13 +8,14 @@ import time
 from collections.abc import Callable
 from typing import Any, Final, cast
 
+from clussvc import api
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
 from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.document.desired_states import with_inherited_states
 from clussvc.admin.document.schema import schema_of
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
 from clussvc.admin.impact import consequences
-from clussvc.admin.many import Change, DryRun, WhatIfRun, prepare
+from clussvc.admin.many import DryRun, WhatIfRun, prepare
 from clussvc.admin.redaction import UnprivilegedAccess
 from clussvc.admin.restore import restoring
 from clussvc.admin.restore.history import EarlierState, HistoryIncomplete, earlier_document, earlier_state, renames
@@ -24,8 +25,8 @@ from clussvc.admin.restore.steps import steps_of
 from clussvc.admin.restore.undo import CannotUndo, last_change, state_without
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
 from clussvc.admin.wire import POLL_EVENTS_MAX
+from clussvc.api.requests import Change, Plain, plain
 from clussvc.codec import to_plain
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.undo_marks import undo_cause
@@ -40,7 +41,6 @@ HISTORY_TIMEOUT_S = 3.0
 """How long to wait for the latest change to appear in the event history."""
 UNDONE_SHOWN_MAX = 10
 CURSOR_MAX = 1 << 62
-_DRAINS: Final = (("Node", "drain"), ("Node", "drain_avoiding"))
 _NO_SUCH_EVENT: Final = (
     "This node has no such event. Use the number in the column EVENT of 'cluster events list', not the ID, which is "
     "the same for all events of a kind."
@@ -56,35 +56,24 @@ _CHANGED: Final = Report(
 class ConfigurationHandler(Handler):
     """The configuration as a whole."""
 
-    @query()
+    @answers(api.configuration.export)
     def export(self, defaults: bool = True, aliases: bool = False) -> Plain:
-        """Return everything that administrators have configured, without secrets; see :mod:`clussvc.admin.document`.
-        If ``defaults`` is false, values that equal their defaults are omitted. With ``aliases``, resource types
-        have their documented names instead of the stored ones.
-        """
         document = document_of(self.config)
         document = with_aliases(self.config, document) if aliases else document
         return document if defaults else without_defaults(document)
 
-    @query()
+    @answers(api.configuration.schema)
     def schema(self) -> Plain:
-        """Return the JSON Schema of a document, with this cluster's resource types and functional level."""
         return schema_of(self.config)
 
-    @query()
+    @answers(api.configuration.suppose)
     def suppose(self, changes: list[Change]) -> Plain:
-        """Preview changes (in the format of ``Cluster.change_many``) and their ``impact``, without making them."""
         return self._previewer()._preview(changes, self.access)
 
-    @query()
+    @answers(api.configuration.compare)
     def compare(
         self, document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
     ) -> Plain:
-        """Return what :meth:`apply` would change, and the ``digest`` to pass to it. ``steps`` is how often it must be
-        called, because one log entry holds a limited number of changes. With ``cursor``, pass an empty document: the
-        target is the configuration at that event. With ``brief``, only ``changed``, ``digest`` and ``steps`` are
-        computed.
-        """
         previewer = self._previewer()
         changes, notes = previewer._changes(document, prune=prune, cursor=cursor)
         return self._difference(previewer, changes, notes, brief=brief, restores=_restores(document, cursor))
@@ -106,39 +95,29 @@ class ConfigurationHandler(Handler):
         values = [*found["values"], *map(dto.change_of, deleted)]
         return {**found, **plan, "values": values, "notes": notes + found["notes"], "brief": False}
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.configuration.apply)
     def apply(self, document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None) -> Any:
-        """Make the configuration match the document, provided that the difference still has that ``digest``."""
         return self._next_step(
             lambda: self._changes(document, prune=prune, cursor=cursor)[0], digest, restores=_restores(document, cursor)
         )
 
-    @query()
+    @answers(api.configuration.compare_undo)
     def compare_undo(self, cursor: int, resume: bool = False) -> Plain:
-        """Like :meth:`compare`, for :meth:`undo`. ``undone`` has the messages of the change's events. With ``resume``,
-        the first steps of the undo have been made, and only ``changed``, ``digest`` and ``steps`` are computed.
-        """
         previewer = self._previewer()
         changes, notes, events = previewer._changes_to_undo(cursor, resume=resume)
         undone = [each.record.message for each in events[:UNDONE_SHOWN_MAX]]
         return {**self._difference(previewer, changes, notes, brief=resume, restores=True), "undone": undone}
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.configuration.undo)
     def undo(self, cursor: int, digest: str, resume: bool = False) -> Any:
-        """Undo the change that the event belongs to, and keep all later ones. Refused with ``undo-conflict`` if a later
-        change has built on it.
-        """
         if self.config.level < 2:  # RecordUndo is not available, so only the reason can tell.
             self.reason = ": ".join(filter(None, (undo_cause(cursor), self.reason)))
         return self._next_step(
             lambda: self._changes_to_undo(cursor, resume=resume)[0], digest, restores=True, undone=cursor
         )
 
-    @query()
+    @answers(api.configuration.last_change)
     def last_change(self) -> int:
-        """Return the event of the caller's last command, for :meth:`undo`. Refused with ``cannot-undo`` if that command
-        did not change the configuration, or was an undo itself.
-        """
         self._wait_for_history(self.config.changes)
         own = self.access.history(after=0, limit=POLL_EVENTS_MAX, only=Selection(who=self.author.who, newest=True))
         found = last_change(own, self.author.who)
@@ -205,7 +184,9 @@ class ConfigurationHandler(Handler):
             notes += dry_run.notes
             access = cast("ClusterAccess", dry_run)
         values = [dto.change_of(each) for each in value_changes(before, access.config())]
-        drained = [self.node(next(iter(each[2]), None)) for each in changes if each[:2] in _DRAINS]
+        drained = [
+            self.node(each.argument("name")) for each in changes if each.is_a(api.node.drain, api.node.drain_avoiding)
+        ]
         found = consequences(nodes, before, updates, of_document=of_document, drained=drained)
         return {"changed": True, "values": values, "notes": notes, **found}
 
@@ -340,9 +321,9 @@ def _split(config: Config, changes: list[Change]) -> tuple[list[Change], list[Ch
     now: list[Change] = []
     waiting: list[Change] = []
     for each in changes:
-        (waiting if each[:2] == ("Group", "delete") and each[2][0] in parallel else now).append(each)
+        (waiting if each.is_a(api.group.delete) and each.argument("name") in parallel else now).append(each)
     return now, waiting
 
 
 def _digest(changes: list[Change]) -> str:
-    return hashlib.sha256(json.dumps(changes, sort_keys=True).encode()).hexdigest()
+    return hashlib.sha256(json.dumps(plain(changes), sort_keys=True).encode()).hexdigest()

@@ -6,10 +6,11 @@ import pwd
 from dataclasses import replace
 from typing import Final
 
+from clussvc import api
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Handler, Refused, query
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Handler, Refused, answers
 from clussvc.admin.roles import Caller, Role, find_role
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_argument
 
@@ -19,11 +20,10 @@ _USED_LINK: Final = Report(code="access-denied", status=5, message="This link ha
 class ConsoleAccess(Handler):
     """Base class of the Upkeep handler, with the methods for console sessions."""
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.sign_in)
     def sign_in(
         self, address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0
     ) -> Plain:
-        """Console process only: open a ``session`` for a link, a certificate, or a password that it has checked."""
         self._require_console()
         sessions = self.access.console_sessions()
         method = "link" if link else "certificate" if key else "password"
@@ -45,9 +45,8 @@ class ConsoleAccess(Handler):
         self.access.audit("sign_in", message, Author(who=caller.who[:WHO_LENGTH_MAX], place=address))
         return {"session": session["id"], "who": caller.who, "role": session["role"]}
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.sign_in_refused)
     def sign_in_refused(self, address: str, account: str | None = None) -> None:
-        """Console process only: record a refused password, or a refused link if there is no account."""
         self._require_console()
         try:
             what = "an unknown link" if account is None else f"a password for {pwd.getpwnam(account).pw_name}"
@@ -56,20 +55,17 @@ class ConsoleAccess(Handler):
             what = "a password for an unknown account"
         self._refused_sign_in(what, address)
 
-    @query()
+    @answers(api.upkeep.sign_out)
     def sign_out(self) -> None:
-        """End the caller's console session."""
         if self.access.console_sessions().end(self.caller.session):
             self.access.audit("sign_out", f"Console session {self.caller.session} ended.", self.author)
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.sessions)
     def sessions(self) -> Plain:
-        """Return the console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
         return self._query_all_nodes({})
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.end_sessions)
     def end_sessions(self, which: str, why: str = "") -> Plain:
-        """End the console session with this id, or all sessions and links of this user, and return them."""
         self.reason = self.checked_reason(why)
         if not which:
             raise Refused(bad_argument("Give a session id or a user name; 'cluster /sessions' lists them."))

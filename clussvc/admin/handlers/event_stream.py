@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.handlers.base import Handler, Refused, query
+from clussvc import api
+from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
+from clussvc.api.requests import Plain
 from clussvc.codec import from_plain
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.secret_events import redacted
@@ -22,13 +23,8 @@ from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 class EventStreamHandler(Handler):
     """The event history. A cursor ensures that no event is lost or repeated across reconnects."""
 
-    @query()
+    @answers(api.event_stream.poll)
     def poll(self, cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> Plain:
-        """Return the events after ``cursor``, oldest first, waiting up to ``wait_ms`` (at most 30 s) if there are none.
-
-        Pass the answer's ``cursor`` to the next call. ``only`` is a :class:`~clussvc.model.records.Selection`. Events
-        that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more.
-        """
         if not 1 <= limit <= POLL_EVENTS_MAX or cursor < 0 or wait_ms < 0:
             raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events after a cursor of 0 or more."))
         only = self._with_members(only)
@@ -74,11 +70,8 @@ class EventStreamHandler(Handler):
             found = [replace(each, record=redacted(each.record, redactor, frozenset())) for each in sent]
         return [each for each in found if only.matches(each)], found[-1].cursor if found else gap, lost
 
-    @query()
+    @answers(api.event_stream.newest)
     def newest(self, limit: int, only: Selection = EVERYTHING) -> Plain:
-        """Return the newest events, oldest first, and the cursor to continue from. ``undoes`` of an event is the change
-        that it undid, and ``undone_by`` is the event that has undone its change; both are 0 if there is none.
-        """
         if not 1 <= limit <= POLL_EVENTS_MAX:
             raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events."))
         shown = self.access.history(after=0, limit=limit, only=replace(self._with_members(only), newest=True))

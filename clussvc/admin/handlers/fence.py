@@ -6,14 +6,15 @@ from collections.abc import Mapping
 from dataclasses import asdict, replace
 from typing import Any
 
+from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.tie_fencing import power_refusal
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_rows, raise_if_refused
-from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, private_changes
-from clussvc.admin.views.dto import Plain
+from clussvc.admin.values import private_changes
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.apply.fencing import delete_fence_device, set_fence_device_properties
 from clussvc.global_update.result import Accepted, Result
@@ -32,38 +33,32 @@ from clussvc.model.security.secrets import looks_secret
 class FenceHandler(Handler):
     """Fence devices, which power nodes off."""
 
-    @query()
+    @answers(api.fence.status)
     def status(self, name: str | None = None) -> list[Plain]:
-        """Return one device or all, in the order in which they are tried."""
         config = self.config
         devices = [self.device(name)] if name else config.fence_devices.values()
         ordered = sorted(devices, key=lambda one: (one.node, one.order))
         return [fencing.device_of(config, device) for device in ordered]
 
-    @query()
+    @answers(api.fence.properties)
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Return the common properties of one device or of all."""
         return common_rows([self.device(name)] if name else self.config.fence_devices.values())
 
-    @query()
+    @answers(api.fence.private)
     def private(self, name: str | None = None) -> list[Plain]:
-        """Return the agent parameters, with secrets masked."""
         devices = [self.device(name)] if name else self.config.fence_devices.values()
         return [line for device in devices for line in private_rows(self.config, device, device.name)]
 
-    @query()
+    @answers(api.fence.order_warnings)
     def order_warnings(self) -> list[str]:
-        """Return warnings about devices that share an Order and are not named in their node's ``FenceTogether``."""
         return [f"{text} {remedy}" for text, remedy in order_questions(self.config)]
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.fence.agents)
     def agents(self) -> list[str]:
-        """Return the names of the fence agents that are installed on this node."""
         return [each for each in self.access.fence_agents() if each not in fencing.NOT_FENCE_AGENTS]
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.fence.agent)
     def agent(self, name: str) -> Plain:
-        """Return the ``description`` and the ``parameters`` of an installed agent, from its metadata."""
         used = {each.agent for each in self.config.fence_devices.values()}
         if name not in used and name not in self.access.fence_agents():
             raise Refused(reports.bad_argument(f"The fence agent {name[:100]!r} is not installed on this node."))
@@ -76,7 +71,7 @@ class FenceHandler(Handler):
         ]
         return {"description": known.description, "parameters": parameters}
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.fence.create)
     def create(
         self,
         name: str,
@@ -85,7 +80,6 @@ class FenceHandler(Handler):
         common: list[Assigned] | None = None,
         private: list[Assigned] | None = None,
     ) -> Any:
-        """Create a fence device for a node. The agent must be installed on this node and accept the parameters."""
         target, name = self.node(node), self.new_name("fence device", name)
         owner = target.id
         blank = FenceDevice(id=FenceDeviceId(""), name=name, node=owner, agent=agent)
@@ -120,16 +114,14 @@ class FenceHandler(Handler):
             )
         )
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.fence.delete)
     def delete(self, name: str) -> Update:
-        """Delete the device."""
         update = updates.DeleteFenceDevice(device=self.device(name).id)
         self._warn_of_tie(delete_fence_device(self.config, update))
         return update
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.fence.set_properties)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set common properties."""
         device = self.device(name)
         changes = common_changes_of(device, assigned, reset)
         if _verifies(changes, device) and not device.verify:
@@ -147,9 +139,8 @@ class FenceHandler(Handler):
         if isinstance(result, Accepted):
             self.notes += [f"{each}." for each in tie_warnings(result.config) if each not in tie_warnings(self.config)]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.fence.set_private)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set agent parameters, which must be listed in the agent's metadata."""
         device = self.device(name)
         owner, node = f"fence device {device.name!r}", self.config.node_name(device.node)
         hidden = {name.casefold() for name in wholly_secret(self.config, device)}
@@ -166,9 +157,8 @@ class FenceHandler(Handler):
             self.notes.append(f"{device.agent} may take longer than the Timeout of {owner}. Set Timeout={timeout_ms}.")
         return updates.SetFenceDeviceProperties(device=device.id, private=parameters)
 
-    @query(Role.OPERATOR)
+    @answers(api.fence.test)
     def test(self, name: str) -> Plain:
-        """Check that the device answers this node and knows the machine. Nothing is powered off."""
         device = self.device(name)
         node = self.config.nodes[device.node]
         problem = ""

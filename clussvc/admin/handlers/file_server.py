@@ -7,10 +7,10 @@ import posixpath
 import re
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.checks.promotion import possible_owners
-from clussvc.admin.handlers.base import Handler, Refused, query
-from clussvc.admin.roles import Role
-from clussvc.admin.views.dto import Plain
+from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.api.requests import Plain
 from clussvc.groups.providers import NAME_TYPE, providers_of
 from clussvc.model import reports
 from clussvc.model.config import Resource
@@ -36,9 +36,8 @@ _QUERIES: Final = ("check", "record", "login", "status", "id")
 class FileServerHandler(Handler):
     """File Servers in Active Directory, for the ``cluster file-server`` commands."""
 
-    @query()
+    @answers(api.file_server.describe)
     def describe(self, name: str | None = None) -> list[Plain]:
-        """Return all File Servers, or the one with this name or in this group, with their disks and names."""
         config = self.config
         servers = [each for each in config.resources.values() if each.type == domains.FILE_SERVER]
         if name:
@@ -49,12 +48,8 @@ class FileServerHandler(Handler):
                 raise Refused(Report(code="resource-not-found", status=5007, message=message))
         return [self._described(each) for each in sorted(servers, key=lambda each: each.name)]
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.file_server.start_job)
     def start_job(self, server: str, node: str, job_id: str, name: str, arguments: str, values: str = "{}") -> Plain:
-        """Start a job on a node, once for each ``job_id``. ``values`` are properties that are not stored yet.
-
-        ``arguments`` and ``values`` are JSON objects, and are not recorded. The jobs are internal to the commands.
-        """
         if self.config.level < 2:
             message = "Active Directory needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
@@ -85,9 +80,8 @@ class FileServerHandler(Handler):
             self.access.audit("domain-job", f"The File Server {resource.name!r} began {_AUDITED[name]}.", self.author)
         return state
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.file_server.job)
     def job(self, node: str, job_id: str) -> Plain:
-        """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``."""
         return self._ask(self.node(node).name, job_id)
 
     def _ask(self, node: str, job_id: str, **more: Any) -> Plain:

@@ -9,12 +9,13 @@ import time
 from dataclasses import replace
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.checks.constraint_changes import busy_provider_refusal, with_whole_group_name
 from clussvc.admin.checks.constraints import move_refusal, online_on_node
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.admin.checks.targets import recheck_unready
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import (
     common_changes_of,
     common_rows,
@@ -22,11 +23,10 @@ from clussvc.admin.handlers.properties import (
     private_rows,
     without_instances,
 )
-from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned
 from clussvc.admin.views import dto, instances
-from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, assess_with_history, health_keys
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
@@ -51,9 +51,8 @@ REBALANCE_MOVES_MAX: Final = 200
 class GroupHandler(Handler):
     """Resource groups."""
 
-    @query()
+    @answers(api.group.status)
     def status(self, name: str | None = None, node: str | None = None) -> list[Plain]:
-        """Return one group or all, limited to those that ``node`` owns if it is given. Instances are nested."""
         owner, named = self.node(node).id if node else None, self.group(name) if name else None
         found = assess(self.config, view := self.access.view())
         config, members = found.config, found.config.resources_by_group()
@@ -67,39 +66,33 @@ class GroupHandler(Handler):
             if owner is None or group.owned == owner or one["instances"]
         ]
 
-    @query()
+    @answers(api.group.health)
     def health(self, name: str) -> Plain:
-        """Return the group's desired state, observed state and health, with its ``resources`` and ``problems``."""
         group = self.group(name)
         return group_report(assess_with_history(self.access, self.config, group), group)
 
-    @query()
+    @answers(api.group.instance)
     def instance(self, name: str, node: str) -> str:
-        """Return the name of a parallel group's instance on the node."""
         found = instances.instance_on(self.config, self.group(name), self.node(node))
         if isinstance(found, Report):
             raise Refused(found)
         return found.name
 
-    @query()
+    @answers(api.group.properties)
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Return the common properties of one group or of all."""
         return common_rows([self.group(name)] if name else without_instances(self.config.groups.values()))
 
-    @query()
+    @answers(api.group.private)
     def private(self, name: str | None = None) -> list[Plain]:
-        """Return the private properties of one group or of all."""
         groups = [self.group(name)] if name else without_instances(self.config.groups.values())
         return [line for group in groups for line in private_rows(self.config, group, group.name)]
 
-    @query()
+    @answers(api.group.owners)
     def owners(self, name: str) -> list[str]:
-        """Return the preferred owners, most preferred first."""
         return dto.names_of(self.config, self.group(name).preferred_owners)
 
-    @query()
+    @answers(api.group.explain)
     def explain(self, name: str) -> Any:
-        """Explain why the group is on its node, and which other nodes could run it."""
         group, view = self.group(name), self.access.view()
         config = recheck_unready(self.access, self.config, group) if is_current(view) else self.config
         found = explain_group(config, group.id, now_ms=time.time_ns() // 1_000_000, uptimes=view.trials)
@@ -110,25 +103,21 @@ class GroupHandler(Handler):
             return replace(found, owner=suspended or stale, because="", next="", candidates=())
         return replace(found, owner=suspended, because="") if suspended else found
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.create)
     def create(self, name: str, on: str | None = None) -> Any:
-        """Create an empty group."""
         node, stored = self.node(on).id if on else None, self.new_name("group", name)
         return DeferredUpdate(lambda identifier: updates.CreateGroup(group=GroupId(identifier), name=stored, on=node))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.delete)
     def delete(self, name: str) -> Update:
-        """Delete an empty group."""
         return updates.DeleteGroup(group=self.group(name).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.rename)
     def rename(self, name: str, new_name: str) -> Update:
-        """Rename the group."""
         return updates.Rename(kind="group", id=self.group(name).id, name=self.new_name("group", new_name))
 
-    @change(Role.OPERATOR)
+    @makes(api.group.move)
     def move(self, name: str, to: str | None = None) -> Update:
-        """Move the group (switchover) to the node ``to``, or to the best available node."""
         group = self.group(name)
         target = self.node(to).id if to else None
         if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
@@ -143,9 +132,8 @@ class GroupHandler(Handler):
         because = f"{self.caller.who} moved it{f' ({self.reason})' if self.reason else ''}"
         return updates.MoveGroup(group=group.id, to=target, cause=MoveCause.ADMIN, because=because)
 
-    @change(Role.OPERATOR)
+    @makes(api.group.online)
     def online(self, name: str, to: str | None = None) -> Update:
-        """Bring all resources of the group online. For a parallel group, ``to`` selects one instance."""
         group, node = self.group(name), self.node(to) if to else None
         if (refusal := busy_provider_refusal(self.config, group)) is not None:
             raise Refused(refusal)
@@ -166,39 +154,32 @@ class GroupHandler(Handler):
             self.notes += failback_despite_request(self.config, group)
         return online_on_node(self.config, group, node.id)
 
-    @change(Role.OPERATOR)
+    @makes(api.group.offline)
     def offline(self, name: str) -> Update:
-        """Take all resources of the group offline."""
         return updates.OfflineGroup(group=self.group(name).id)
 
-    @change(Role.OPERATOR)
+    @makes(api.group.restart)
     def restart(self, name: str) -> Update:
-        """Stop the group's resources and start them again on the same node. Needs functional level 2."""
         return updates.RestartResources(group=self.group(name).id)
 
-    @query()
+    @answers(api.group.restart_steps)
     def restart_steps(self, name: str) -> Any:
-        """Return the running instances of a parallel group in the order of a rolling restart, or none."""
         return restart_steps(self.config, self.group(name))
 
-    @change(Role.OPERATOR)
+    @makes(api.group.clear_failures)
     def clear_failures(self, name: str) -> Update:
-        """Reset the fail counts, and retry resources that exceeded their limits. Needs functional level 1."""
         return updates.ClearFailures(group=self.group(name).id)
 
-    @query()
+    @answers(api.group.dependencies)
     def dependencies(self, name: str) -> Plain:
-        """Return the group's direct ``providers`` and ``dependents``, each with its state and the ``kind``."""
         return dependency_report(observed(self.config, self.access.view()), self.group(name))
 
-    @query()
+    @answers(api.group.firm_dependents)
     def firm_dependents(self, names: list[str]) -> list[Plain]:
-        """Return the groups and instances that cannot run without one of these groups, directly or indirectly."""
         return firm_dependent_rows(observed(self.config, self.access.view()), map(self.group, names))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.add_dependency)
     def add_dependency(self, name: str, provider: str, local: bool = False, soft: bool = False) -> Update:
-        """Make the group depend on another group. Needs functional level 2."""
         group, other = self.group(name), self.group(provider).name
         kind = next(each for each in KINDS if (each.local, each.firm) == (local, not soft))
         for each in KINDS:
@@ -206,9 +187,8 @@ class GroupHandler(Handler):
                 self.notes.append(f"{group.name} already depends on {other} ({each.description}), which still applies.")
         return _set_providers(group, {kind: (*getattr(group, kind.field), other)})
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.remove_dependency)
     def remove_dependency(self, name: str, provider: str) -> Update:
-        """Remove the group's dependencies of all kinds on another group."""
         group, other = self.group(name), self.group(provider).name
         if other not in group.provider_names:
             known = ", ".join(dict.fromkeys(group.provider_names)) or "no group"
@@ -219,19 +199,13 @@ class GroupHandler(Handler):
             group, {kind: tuple(each for each in names if each != other) for kind, names in present.items()}
         )
 
-    @query()
+    @answers(api.group.rebalance_plan)
     def rebalance_plan(self) -> Plain:
-        """Return the ``moves`` that would improve the placement, each with ``group``, ``source``, ``target`` and
-        ``because``. ``more`` counts those that do not fit into one change. Needs functional level 2.
-        """
         moves = [row for row, _ in self._rebalancing()]
         return {"moves": moves[:REBALANCE_MOVES_MAX], "more": len(moves[REBALANCE_MOVES_MAX:])}
 
-    @change(Role.OPERATOR)
+    @makes(api.group.rebalance)
     def rebalance(self, targets: dict[str, str]) -> Update:
-        """Make the moves of :meth:`rebalance_plan`. ``targets`` has the target node by group. Refused with
-        ``plan-changed`` if that is no longer the plan.
-        """
         moves = self._rebalancing()[:REBALANCE_MOVES_MAX]
         if targets != {row["group"]: row["target"] for row, _ in moves}:
             message = "The cluster has changed since the moves were planned, so nothing was moved. Repeat the command."
@@ -254,13 +228,12 @@ class GroupHandler(Handler):
 
         return [(row(each), each) for each in rebalance(config, now_ms=time.time_ns() // 1_000_000)]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.set_owners)
     def set_owners(self, name: str, nodes: list[str]) -> Update:
-        """Set the preferred owners."""
         found = tuple(self.node(node).id for node in nodes)
         return updates.SetPreferredOwners(group=self.group(name).id, nodes=found)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.set_properties)
     def set_properties(
         self,
         name: str,
@@ -269,7 +242,6 @@ class GroupHandler(Handler):
         expected: list[Assigned] | None = None,
         expected_default: list[str] | None = None,
     ) -> Update:
-        """Set common properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
         group = self.group(name)
         assigned = [with_whole_group_name(self.config, each) for each in assigned]
         named = {each.casefold() for each in (*(one.name for one in assigned), *reset)}
@@ -280,7 +252,7 @@ class GroupHandler(Handler):
             expected_common=common_changes_of(group, expected or [], expected_default or []),
         )
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.group.set_private)
     def set_private(
         self,
         name: str,
@@ -289,7 +261,6 @@ class GroupHandler(Handler):
         expected: list[Assigned] | None = None,
         expected_absent: list[str] | None = None,
     ) -> Update:
-        """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
         group = self.group(name)
         return updates.SetGroupProperties(
             group=group.id,

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import asdict, replace
 from typing import Final
 
+from clussvc import api
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.network.subnets import address_findings, dependency_remedies
 from clussvc.admin.checks.probes import find_adoption, with_probes
@@ -17,11 +18,11 @@ from clussvc.admin.checks.switchovers import switchover_findings
 from clussvc.admin.checks.targets import check_others, recheck_unready, with_answers, without_resolved
 from clussvc.admin.claims import claim_findings
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import Handler, Refused, query
+from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.admin.handlers.evidence import EvidenceCollector, Sections
 from clussvc.admin.roles import Role
-from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, assess_with_history, recent_tolerance
+from clussvc.api.requests import Plain
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.groups.reporting.suspended import suspension_sentence
@@ -60,11 +61,8 @@ KINDS: Final = ("group", "resource", "node", "network")
 class InsightHandler(Handler):
     """Explanations and troubleshooting."""
 
-    @query()
+    @answers(api.insight.health)
     def health(self, lines_max: int = 200, matching: str = "") -> Plain:
-        """Return the health of the cluster, its nodes and the groups whose names contain ``matching``, with the
-        ``problems``, worst first. No other node is queried, so this also works without quorum.
-        """
         if not 0 <= lines_max <= LINES_MAX:
             raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
         config = self.config
@@ -73,14 +71,8 @@ class InsightHandler(Handler):
         report = cluster_report(found, lines_max=lines_max, matching=matching, tolerates_node_failure=tolerance.safe)
         return {**report, "node_failure_risk": next(iter(tolerance.because), "")}
 
-    @query()
+    @answers(api.insight.explain)
     def explain(self, name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Plain:
-        """Explain a group, resource, node or network, or without a name the cluster, as titled lists (``parts``).
-
-        ``about`` is ``outage``, ``changes``, ``refusals``, or empty for the state. ``at_ms`` selects an earlier time.
-        With ``node``, explain why the group is not on that node. Without ``kind``, ``notes`` name the other
-        objects with that name, if there are any.
-        """
         if about not in ABOUT or at_ms < 0:
             raise Refused(
                 reports.bad_argument(
@@ -121,9 +113,8 @@ class InsightHandler(Handler):
                     f"For the {kind}, run: {command('explain', kind, other)}"
                 )
 
-    @query()
+    @answers(api.insight.shutdown_check)
     def shutdown_check(self, name: str) -> Plain:
-        """Return whether a node is ``safe`` to shut down now. The first of the ``sentences`` is the verdict."""
         node = self.node(name)
         if not self.access.view().holds_quorum:
             return {"safe": False, "sentences": [f"{self.node(None).name} has no quorum; ask another node."]}
@@ -269,26 +260,17 @@ class InsightHandler(Handler):
         found = sorted((each for each in sentences if name.casefold() in each.casefold()), reverse=True)
         return found[:SHOWN_MAX] or ["No change was refused in the preceding 24 hours."]
 
-    @query(Role.OPERATOR)
+    @answers(api.insight.adoption)
     def adoption(self, groups: list[str] | None = None) -> Plain:
-        """Probe these offline groups, or all. Return the ``groups`` whose services already run, with their ``nodes``,
-        and the ``problems`` that prevent ``cluster /adopt``.
-        """
         return asdict(find_adoption(self.access, [self.group(each) for each in groups or ()]))
 
-    @query()
+    @answers(api.insight.missing_agents)
     def missing_agents(self, agents: list[str]) -> Plain:
-        """Return for each node that answers which of these OCF agents it lacks."""
         answers = self.access.inquire({"topic": "agents", "agents": agents})
         return {node: each["missing"] for node, each in answers.items() if "missing" in each}
 
-    @query()
+    @answers(api.insight.validate)
     def validate(self, groups: list[str] | None = None) -> list[Finding]:
-        """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
-        owner can run them.
-
-        Nothing is moved or changed. For an administrator, fence devices are also tested and the networks measured.
-        """
         measures = not groups and self.caller.role is Role.ADMINISTRATOR
         found = [*self._findings(groups or []), *(self._network_findings() if measures else ())]
         if not groups:
@@ -329,11 +311,8 @@ class InsightHandler(Handler):
         names = [self.group(each).name for each in groups]
         return findings.worst_first(with_problems(assess(self.config, self.access.view()), found, names))
 
-    @query()
+    @answers(api.insight.diagnose)
     def diagnose(self, since_ms: int = 0) -> list[Finding]:
-        """Search the event history and all service logs for known failure patterns; by default those of the
-        last week.
-        """
         since_ms = since_ms or _now_ms() - 7 * DAY_MS
         history = self._evidence.newest(Selection(names=tuple(patterns.KNOWN_PATTERNS), since_ms=since_ms))
         lines = (line for log in self._evidence.logs(since_ms, _now_ms()).values() for line in log)
@@ -343,17 +322,12 @@ class InsightHandler(Handler):
             findings.insert(0, Finding(FAIL, "network", text, "Restore its address and link; 'ip address' shows them."))
         return findings
 
-    @query()
+    @answers(api.insight.outages)
     def outages(self, since_ms: int = 0) -> list[TimelineRow]:
-        """Return the downtimes of the cluster, its nodes and its groups since then, with their causes."""
         return self._evidence.timeline(since_ms)
 
-    @query()
+    @answers(api.insight.availability)
     def availability(self, since_ms: int = 0, until_ms: int = 0, group: str = "") -> Plain:
-        """Return the availability and downtime of one group or of all ``groups``, by default in the last 30 days.
-
-        ``notes`` say which part of the period the event history does not cover.
-        """
         config, now_ms = self.config, _now_ms()
         until_ms = min(until_ms or now_ms, now_ms)
         since_ms = since_ms or until_ms - 30 * DAY_MS
@@ -365,11 +339,8 @@ class InsightHandler(Handler):
             groups = [e for e in config.groups.values() if e.instance_of is None and any(config.resources_of(e.id))]
         return EvidenceCollector(self.access, now_ms).availability(groups, since_ms, until_ms)
 
-    @query()
+    @answers(api.insight.dependencies)
     def dependencies(self, group: str | None = None) -> list[Plain]:
-        """Return the resources of one group or of all, each with the resources it ``needs`` and the ``disks`` it
-        claims.
-        """
         config = self.config
         found = config.resources_of(self.group(group).id) if group else config.resources.values()
         return [
@@ -387,20 +358,17 @@ class InsightHandler(Handler):
             for each in found
         ]
 
-    @query(Role.OPERATOR)
+    @answers(api.insight.log)
     def log(self, node: str, since_ms: int, until_ms: int, skip: int = 0) -> Plain:
-        """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``."""
         request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "skip": max(skip, 0)}
         return dict(*self.access.inquire(request, [self.node(node).name]).values())
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.insight.without_secrets)
     def without_secrets(self, text: str) -> str:
-        """Redact this cluster's passwords and keys in the text, and anything that looks like one."""
         return self.access.redactor().redact(text)
 
-    @query()
+    @answers(api.insight.console_link)
     def console_link(self) -> Plain:
-        """Create a one-time ``link`` with which the caller can sign in to this node's web console."""
         assert self.caller.role is not None
         sessions = self.access.console_sessions()
         link = sessions.begin(self.caller, LINK)

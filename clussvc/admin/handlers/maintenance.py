@@ -8,12 +8,13 @@ from collections.abc import Collection, Mapping
 from dataclasses import asdict, replace
 from typing import Final
 
-from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, change, query
+from clussvc import api
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, answers, makes
 from clussvc.admin.handlers.console_access import ConsoleAccess
 from clussvc.admin.handlers.request_ids import find_request
 from clussvc.admin.roles import Role
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.global_update.updates import (
     Batch,
     RecordCertificate,
@@ -39,12 +40,8 @@ class UpkeepHandler(ConsoleAccess):
 
     _backup = b""
 
-    @change(Role.OPERATOR)
+    @makes(api.upkeep.hold)
     def hold(self, kind: str, name: str, seconds: int) -> Update:
-        """Put a ``group``, a ``node`` or the ``cluster`` into maintenance mode for ``seconds``; 0 ends it.
-
-        For a group with a primary, it also covers the replicas.
-        """
         if kind not in ("cluster", "node", "group") or not 0 <= seconds <= MAINTENANCE_S_MAX:
             raise Refused(bad_argument("/hold applies to the cluster, a node or a group, for at most 7 days."))
         target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
@@ -66,29 +63,22 @@ class UpkeepHandler(ConsoleAccess):
         keys = map(maintenance_key, replica_groups(self.config, group))
         return [key for key in keys if holds.get(key, 0) == own_ms or holds.get(key, 0) < until_ms]
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.certificates)
     def certificates(self) -> list[Plain]:
-        """Return the recorded certificates. An empty ``key`` stands for all other certificates with that name.
-        ``expires_ms`` is 0 if it is not known, and ``expired`` goes by this node's clock.
-        """
         config, now_ms = self.config, time.time_ns() // 1_000_000
         found = ((each, config.certificate_expiry_ms.get(each.key, 0)) for each in config.certificates)
         return [{**asdict(each), "expires_ms": end_ms, "expired": 0 < end_ms < now_ms} for each, end_ms in found]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.upkeep.revoke)
     def revoke(self, name: str, key: str = "") -> Update:
-        """Revoke one certificate with that name, or all existing ones. This also affects open connections."""
         if not 0 < len(name) <= WHO_LENGTH_MAX or not name.isprintable():
             raise Refused(bad_argument("Give the name in the certificate; 'cluster admincert /list' shows the names."))
         if all(each.name.casefold() != name.casefold() for each in self.config.certificates):
             self.notes.append(f"No certificate of {name} is recorded; check that the name is spelled as it was issued.")
         return RevokeCertificate(name=name, key=key.casefold())
 
-    @query()
+    @answers(api.upkeep.outcome)
     def outcome(self, request: str) -> Plain:
-        """Return whether the request id is ``known`` among the recent changes, and its ``refusal`` if it was
-        refused.
-        """
         self.catch_up()
         config = self.config
         recent, found = config.recent, find_request(config, self.request_id(request))
@@ -97,22 +87,16 @@ class UpkeepHandler(ConsoleAccess):
             refusal = replace(refusal, message=self.access.redactor().by_pattern(refusal.message))
         return {"known": found is not None, "refusal": refusal and dto.report_of(refusal), "among": len(recent)}
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.backup)
     def backup(self, offset: int = 0) -> Plain:
-        """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
-        one.
-        """
         if offset <= 0:
             self.require_quorum_if_remote("A backup")
             self._backup = self.access.backup()
             self.access.audit("backup", "A backup with all keys and secrets was made.", self.author)
         return {"piece": base64.b64encode(self._backup[offset:][:PIECE_BYTES]).decode(), "size": len(self._backup)}
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.test_notification)
     def test_notification(self) -> Plain:
-        """Send a test message from this ``node`` through all configured ``channels``. Each has its ``setting``, whether
-        the message was ``delivered``, and the ``error``. The call can take 30 s.
-        """
         errors = self.access.send_test_notification(self.author)
         if not errors:
             message = "No notifications are configured; set NotifyMail, NotifyWebhook or NotifyProgram first."
@@ -120,11 +104,8 @@ class UpkeepHandler(ConsoleAccess):
         channels = [{"setting": hook, "delivered": not error, "error": error} for hook, error in errors.items()]
         return {"node": self.config.node_name(self.access.node_id()), "channels": channels}
 
-    @query()
+    @answers(api.upkeep.update)
     def update(self) -> Plain:
-        """Return the running and the installed release of the ``nodes``, and the next ``steps`` of a rolling
-        upgrade.
-        """
         answers = self.access.inquire({"topic": "release"})
         nodes = [
             {"name": name, **{key: reply.get(key, "") for key in ("runs", "installed")}}
@@ -132,21 +113,15 @@ class UpkeepHandler(ConsoleAccess):
         ]
         return {"nodes": nodes, "steps": next_steps(self.config, answers, time.time_ns() // 1_000_000)}
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.restart)
     def restart(self, name: str, process: str = "") -> Plain:
-        """Return a node's service ``process``. If it is the given one, restart it in place, which needs a lease
-        of 6 s.
-        """
         known = self.node(name).name
         reply = self.access.inquire({"topic": "restart", "process": process}, [known])[known]
         timing, minimum_ms = self.config.timing, self.config.minimum_lease_ms
         return {**reply, "profile": timing.setting, "lease_ms": timing.lease_ms, "minimum_lease_ms": minimum_ms}
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.upkeep.rotate_keys)
     def rotate_keys(self, dry: bool = False, why: str = "") -> Plain:
-        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates
-        stay valid.
-        """
         self.reason = self.checked_reason(why)
         if not self.config.level:
             raise Refused(bad_argument("Nodes of earlier releases cannot rotate keys; run 'cluster /upgrade' first."))

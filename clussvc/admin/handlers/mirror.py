@@ -6,9 +6,9 @@ import ipaddress
 from dataclasses import asdict
 from typing import Final
 
-from clussvc.admin.handlers.base import Handler, Refused, query
-from clussvc.admin.roles import Role
-from clussvc.admin.views.dto import Plain
+from clussvc import api
+from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.api.requests import Plain
 from clussvc.health.mirrors import mirrors
 from clussvc.model import reports
 from clussvc.model.reports import Report
@@ -22,9 +22,8 @@ _STATUS_NODE_UNREACHABLE: Final = 5051
 class MirrorHandler(Handler):
     """Mirrored disks, for the ``cluster mirror`` commands."""
 
-    @query()
+    @answers(api.mirror.status)
     def status(self, name: str | None = None) -> list[Plain]:
-        """Return all mirrored disks, or those with this name or in this group, each with its two ``nodes``."""
         known = mirrors(self.config)
         found = [each for each in known if not name or name.casefold() in (each.name.casefold(), each.group.casefold())]
         if name and not found:
@@ -32,7 +31,7 @@ class MirrorHandler(Handler):
             raise Refused(Report(code="mirror-not-found", status=_STATUS_NOT_FOUND, message=message))
         return [{**asdict(each), "nodes": [asdict(one) for one in each.nodes]} for each in found]
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.mirror.check_disk)
     def check_disk(
         self,
         node: str,
@@ -43,9 +42,6 @@ class MirrorHandler(Handler):
         port: int = 0,
         file_system: str = "",
     ) -> Plain:
-        """Return the ``problems`` that keep a disk out of a mirror, its ``size_bytes``, whether it ``has_data`` of
-        the mirror, and the node's ``address`` in ``network``. Nothing is changed.
-        """
         if self.config.level < 2:
             message = "A mirrored disk needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))

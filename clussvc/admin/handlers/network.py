@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.handlers.base import Handler, Refused, change, query
+from clussvc import api
+from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
-from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned
 from clussvc.admin.views import networks
-from clussvc.admin.views.dto import Plain
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.config import PING_TARGETS, Network
@@ -19,54 +19,45 @@ from clussvc.model.reports import bad_argument
 class NetworkHandler(Handler):
     """The networks that connect the nodes with each other and with clients."""
 
-    @query()
+    @answers(api.network.status)
     def status(self, name: str | None = None) -> list[Plain]:
-        """Return one network or all, in the order of the nodes' addresses."""
         config = self.config
         return [networks.network_of(config, network) for network in self.networks(name)]
 
-    @query()
+    @answers(api.network.interfaces)
     def interfaces(self, name: str | None = None) -> list[Plain]:
-        """Return the interfaces on one network or on all."""
         config = self.config
         return [line for network in self.networks(name) for line in networks.interfaces_of(config, network)]
 
-    @query()
+    @answers(api.network.properties)
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Return the common properties of one network or of all."""
         return common_rows(self.networks(name))
 
-    @query()
+    @answers(api.network.private)
     def private(self, name: str | None = None) -> list[Plain]:
-        """Return the private properties of one network or of all."""
         return [line for network in self.networks(name) for line in private_rows(self.config, network, network.name)]
 
-    @query()
+    @answers(api.network.priorities)
     def priorities(self) -> list[str]:
-        """Return the internal networks in order of priority. The first carries the Raft log."""
         config = self.config
         found = {network.position: network.name for network in config.all_networks}
         return [found[position] for position in config.internal_positions]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.network.set_priorities)
     def set_priorities(self, names: list[str]) -> Update:
-        """Set the priority order of the internal networks. All of them must be listed."""
         return updates.SetNetworkPriorities(networks=tuple(self.network(name).id for name in names))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.network.rename)
     def rename(self, name: str, new_name: str) -> Update:
-        """Rename the network."""
         return updates.Rename(kind="network", id=self.network(name).id, name=self.new_name("network", new_name))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.network.set_properties)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set common properties, including the role."""
         network = self.network(name)
         return updates.SetNetworkProperties(network=network.id, common=common_changes_of(network, assigned, reset))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.network.set_private)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set private properties, such as the ping targets."""
         network = self.network(name)
         listed = [
             replace(one, name=PING_TARGETS, format="multistring")
@@ -84,23 +75,20 @@ class NetworkHandler(Handler):
 class NetInterfaceHandler(Handler):
     """The network interfaces of the nodes."""
 
-    @query()
+    @answers(api.net_interface.status)
     def status(self, node: str | None = None, network: str | None = None) -> list[Plain]:
-        """Return the interfaces of one node, of one network, or all, ordered by node."""
         return self.matching_interfaces(node, network)
 
-    @query()
+    @answers(api.net_interface.properties)
     def properties(self, node: str | None = None, network: str | None = None) -> list[Plain]:
-        """Return the common properties of the selected interfaces."""
         lines = []
         for one in self.matching_interfaces(node, network):
             fixed, described = networks.interface_properties(one), self._stored_values(one, "").get("Description", "")
             lines += [*fixed, {**fixed[0], "name": "Description", "read_only": False, "value": described}]
         return lines
 
-    @query()
+    @answers(api.net_interface.private)
     def private(self, node: str | None = None, network: str | None = None) -> list[Plain]:
-        """Return the private properties of the selected interfaces."""
         return [
             {**line, "name": line["name"].removeprefix(prefix)}
             for one in self.matching_interfaces(node, network)
@@ -108,19 +96,17 @@ class NetInterfaceHandler(Handler):
             if line["name"].startswith(prefix := self._prefix(one["network"], "Private."))
         ]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.net_interface.set_properties)
     def set_properties(
         self, node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]
     ) -> Update:
-        """Set the Description of one interface."""
         if any(name.casefold() != "description" for name in (*reset, *(one.name for one in assigned))):
             raise Refused(bad_argument("Description is the only common property of an interface that can be set."))
         texts = [replace(one, name="Description", format="string") for one in assigned]
         return self._set(node, network, "", texts, ["Description"] * bool(reset))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.net_interface.set_private)
     def set_private(self, node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set private properties of one interface."""
         return self._set(node, network, "Private.", assigned, reset)
 
     def _set(

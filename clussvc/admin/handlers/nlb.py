@@ -14,13 +14,13 @@ from dataclasses import replace
 from ipaddress import ip_address
 from typing import Any
 
+from clussvc import api
 from clussvc.admin.checks.nlb_deletion import resources_to_delete
-from clussvc.admin.handlers.base import Handler, Refused, change, query
-from clussvc.admin.roles import Role
-from clussvc.admin.views.dto import Plain
+from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.views.nlb_findings import config_mismatches, failed_hosts, farm_findings, host_findings
 from clussvc.admin.views.nlb_health import farm_row, unknown_farm_row
 from clussvc.admin.views.nlb_rows import dip_text, host_row, parameter_rows, rule_row
+from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.health.observed import is_current
@@ -54,26 +54,21 @@ class NlbHandler(Handler):
 
     # --- desired state ------------------------------------------------------------------------------------------------
 
-    @query()
+    @answers(api.nlb.clusters)
     def clusters(self, name: str | None = None) -> list[Plain]:
-        """Return the parameters, rules and hosts of one NLB cluster or of all."""
         found = [self.nlb_cluster(name)] if name else self.all_nlb_clusters()
         return [self._cluster(resource, instance) for resource, instance in found]
 
-    @query()
+    @answers(api.nlb.judge)
     def judge(self, name: str, command: str, host: str, ports: str) -> list[Plain]:
-        """Return the nlb.exe status code that a control command would give on each selected host."""
         _, instance = self.nlb_cluster(name)
         return [
             {"node": one.node, "id": int(one.host), "status": status.value}
             for one, _, status in self._command_results(name, instance, command, host, ports)
         ]
 
-    @change(Role.OPERATOR)
+    @makes(api.nlb.control)
     def control(self, name: str, command: str, host: str, ports: str) -> Update:
-        """Run a control command on the hosts whose state allows it. An empty ``host`` selects all hosts. See
-        :mod:`clussvc.nlb.control`.
-        """
         resource, instance = self.nlb_cluster(name)
         desired_states = {one.node: instance.desired_state_of(one.node) for one in instance.hosts}
         for one, after, status in self._command_results(name, instance, command, host, ports):
@@ -81,12 +76,8 @@ class NlbHandler(Handler):
                 desired_states[one.node] = after
         return self._set(resource, "HostStates", format_admin_states(desired_states))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.nlb.edit_rules)
     def edit_rules(self, name: str, what: str, rule: str, bound_to: str = "", probe: str = "") -> Update:
-        """``add`` or ``remove`` a port rule, or ``set`` (replace) the rule with the same address, ports and protocol.
-
-        ``bound_to`` names the resource that the rule follows and ``probe`` its health probe, if the rule text does not.
-        """
         resource, instance = self.nlb_cluster(name)
         known = {one.title.casefold(): one for one in instance.cluster.rules}
         if what == "remove":
@@ -117,9 +108,8 @@ class NlbHandler(Handler):
             parsed = replace(parsed, resource=self.resource(parsed.resource).name)
         return parsed
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.nlb.set_weight)
     def set_weight(self, name: str, node: str, ports: str, value: str) -> Update:
-        """Set a host's load weight in the selected rules, or its handling priority in single-host rules."""
         resource, instance = self.nlb_cluster(name)
         one = self._find_host(instance, node)
         scope = _scope(ports)
@@ -143,9 +133,8 @@ class NlbHandler(Handler):
         one = replace(one, handling=changed) if kind == "handling" else replace(one, weights=changed)
         return self._set_hosts(resource, instance, [*(each for each in instance.hosts if each.node != one.node), one])
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.nlb.add_host)
     def add_host(self, name: str, node: str, priority: str = "", dip: str = "") -> Any:
-        """Add a node as a host. Without ``priority`` it gets the lowest free number."""
         resource, instance = self.nlb_cluster(name)
         member = self.node(node)
         if instance.host(member.name) is not None:
@@ -160,9 +149,8 @@ class NlbHandler(Handler):
             return parameters
         return updates.Batch(updates=(parameters, updates.AddPossibleOwner(resource=resource.id, node=member.id)))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.nlb.remove_host)
     def remove_host(self, name: str, node: str) -> Any:
-        """Remove a host. The resource goes offline on that node."""
         resource, instance = self.nlb_cluster(name)
         one = self._find_host(instance, node)
         if len(instance.hosts) == 1:
@@ -177,9 +165,8 @@ class NlbHandler(Handler):
             return parameters
         return updates.Batch(updates=(parameters, updates.RemovePossibleOwner(resource=resource.id, node=member.id)))
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.nlb.deletion)
     def deletion(self, name: str, whole_group: bool = False) -> Plain:
-        """Return what ``delete`` would remove and leave, and the nodes that serve now."""
         farm = self._farm(name)
         doomed = [each.name for each in resources_to_delete(self.config, farm.resource, whole_group=whole_group)]
         group = self.config.groups[farm.resource.group]
@@ -194,9 +181,8 @@ class NlbHandler(Handler):
             "serving": farm.serving(),
         }
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.nlb.delete)
     def delete(self, name: str, whole_group: bool = False) -> Any:
-        """Delete the NLB resource, or with ``whole_group`` all resources of its group. The group itself remains."""
         doomed = resources_to_delete(self.config, self.nlb_cluster(name)[0], whole_group=whole_group)
         deletions = tuple(updates.DeleteResource(resource=each.id) for each in doomed)
         return updates.Batch(updates=deletions, whole=self.config.level >= 1) if deletions[1:] else deletions[0]
@@ -213,15 +199,13 @@ class NlbHandler(Handler):
 
     # --- actual state -------------------------------------------------------------------------------------------------
 
-    @query()
+    @answers(api.nlb.status)
     def status(self, name: str) -> Plain:
-        """Return the state of every host, as the local host sees it."""
         resource, instance = self.nlb_cluster(name)
         return self._status(resource, instance)
 
-    @query()
+    @answers(api.nlb.health)
     def health(self, name: str | None = None) -> list[Plain]:
-        """Return the health of one NLB cluster or of all, with the state and counters that each host reports."""
         rows = []
         for each in [name] if name else [resource.name for resource, _ in self.all_nlb_clusters()]:
             farm = self._farm(each)
@@ -233,9 +217,8 @@ class NlbHandler(Handler):
             rows.append(farm_row(self.config, farm, {node.casefold(): one for node, one in statuses.items()}))
         return rows
 
-    @query()
+    @answers(api.nlb.port_status)
     def port_status(self, name: str, ports: str) -> Plain:
-        """Return the selected rules with their state on every host. Packets are counted on this node only."""
         resource, instance = self.nlb_cluster(name)
         scope = _scope(ports)
         live, detail = self._query_host(resource, {"ask": "status"})
@@ -270,9 +253,8 @@ class NlbHandler(Handler):
             "buckets": share,
         }
 
-    @query()
+    @answers(api.nlb.params)
     def params(self, name: str) -> Plain:
-        """Return the local host's parameters (under their nlb.exe names), rules and statistics."""
         resource, instance = self.nlb_cluster(name)
         here = self.node(None).name
         live, _ = self._query_host(resource, {"ask": "status"})
@@ -282,9 +264,8 @@ class NlbHandler(Handler):
             "statistics": dict(live.get("statistics", {})),
         }
 
-    @query()
+    @answers(api.nlb.display)
     def display(self, name: str) -> Plain:
-        """Return the local host's parameters, rules, events, addresses, packet counts and state."""
         resource, instance = self.nlb_cluster(name)
         here = self.node(None).name
         live, _ = self._query_host(resource, {"ask": "status"})
@@ -297,9 +278,8 @@ class NlbHandler(Handler):
             **self._status(resource, instance),
         }
 
-    @query()
+    @answers(api.nlb.reload)
     def reload(self, name: str) -> Plain:
-        """Return whether the local host is using the current parameters."""
         resource, _ = self.nlb_cluster(name)
         live, detail = self._query_host(resource, {"ask": "status"})
         wanted = properties_digest(self._private(resource))
@@ -307,28 +287,24 @@ class NlbHandler(Handler):
         because = detail or live.get("parameters_trouble") or "The new parameters are being applied."
         return {"in_use": in_use, "because": "" if in_use else because}
 
-    @query()
+    @answers(api.nlb.connections)
     def connections(self, name: str) -> Plain:
-        """Return the connections that the local host tracks."""
         resource, _ = self.nlb_cluster(name)
         return self._require_answer(resource, {"ask": "connections"})
 
-    @query()
+    @answers(api.nlb.history)
     def history(self, name: str) -> Plain:
-        """Return the local host's convergence history."""
         resource, _ = self.nlb_cluster(name)
         return {"steps": list(self._require_answer(resource, {"ask": "status"}).get("history", ()))}
 
-    @query()
+    @answers(api.nlb.explain)
     def explain(self, name: str, protocol: str, client: str, server: str, flags: str = "") -> Plain:
-        """Return which host accepts a packet with these addresses, and why."""
         resource, instance = self.nlb_cluster(name)
         request = {"ask": "explain", "protocol": protocol, "client": client, "server": server, "flags": flags}
         return {"cluster_ip": str(instance.address), **self._require_answer(resource, request)}
 
-    @query()
+    @answers(api.nlb.diagnose)
     def diagnose(self, name: str) -> Plain:
-        """Return the problems in the configuration and those that the hosts report, each with a remedy."""
         resource = self.resource(name) if self.config.resource_named(name) else self.nlb_cluster(name)[0]
         instance, problems = self._read(resource)
         findings = [f"{problem}." if not problem.endswith(".") else problem for problem in problems]
@@ -364,9 +340,8 @@ class NlbHandler(Handler):
             if "KeyError: 'nlb'" not in answer.get("silent", "")
         }
 
-    @query()
+    @answers(api.nlb.host_list)
     def host_list(self) -> list[str]:
-        """Return the administration address (HOST:PORT) of every node."""
         return [
             f"{node.addresses[0]}:{node.admin_port}"
             for node in self.config.nodes.values()

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import time
 
+from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
 from clussvc.admin.checks.tie_fencing import survivor_refusal
-from clussvc.admin.handlers.base import Handler, Refused, change, query
+from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
-from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.constraints.capacity import Usage
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
@@ -31,9 +31,8 @@ from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_
 class NodeHandler(Handler):
     """Cluster nodes."""
 
-    @query()
+    @answers(api.node.status)
     def status(self, name: str | None = None) -> list[Plain]:
-        """Return one node or all, ordered by id."""
         view = self.access.view()
         nodes = [self.node(name)] if name else [self.config.nodes[key] for key in sorted(self.config.nodes)]
         own = {"shortcomings": list(self.access.shortcomings())}
@@ -47,53 +46,42 @@ class NodeHandler(Handler):
             for node in nodes
         ]
 
-    @query()
+    @answers(api.node.local)
     def local(self) -> Plain:
-        """Return the node that answers the call."""
         return dto.node_of(self.config, self.node(None), self.access.view())
 
-    @query()
+    @answers(api.node.capacity)
     def capacity(self, name: str | None = None) -> list[Plain]:
-        """Return the ``name``, ``limit``, ``used`` and ``free`` amount of each limit of the node, or of this one."""
         node = self.node(name).id
         return capacity_rows(Usage.running(self.config, node), node)
 
-    @query()
+    @answers(api.node.samples)
     def samples(self, name: str | None = None) -> list[Plain]:
-        """Return the last hour of measurements of one node or of all, or why a node is ``silent``.
-
-        ``usage_percent``, ``round_trip_ms`` and ``lag_bytes`` each map a series to its values at the times ``at_ms``.
-        """
         answers = self.access.inquire({"topic": "samples"}, [self.node(name).name] if name else ())
         return [{**answer, "node": node} for node, answer in answers.items()]
 
-    @query()
+    @answers(api.node.properties)
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Return the common properties of one node or of all."""
         nodes = [self.node(name)] if name else self.config.nodes.values()
         return common_rows(nodes)
 
-    @query()
+    @answers(api.node.private)
     def private(self, name: str | None = None) -> list[Plain]:
-        """Return the private properties of one node or of all."""
         nodes = [self.node(name)] if name else self.config.nodes.values()
         return [line for node in nodes for line in private_rows(self.config, node, node.name)]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.set_properties)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set common properties."""
         node = self.node(name)
         return updates.SetNodeProperties(node=node.id, common=common_changes_of(node, assigned, reset))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.set_private)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set private properties."""
         node = self.node(name)
         return updates.SetNodeProperties(node=node.id, private=private_changes_of(node, assigned, reset))
 
-    @query()
+    @answers(api.node.attributes)
     def attributes(self, name: str | None = None) -> list[Plain]:
-        """Return the attributes of one node or of all, each with ``node``, ``name``, ``value`` and ``lifetime``."""
         return [
             {"node": node.name, "name": key, "value": value, "lifetime": lifetime}
             for node in ([self.node(name)] if name else self.config.nodes.values())
@@ -102,39 +90,31 @@ class NodeHandler(Handler):
             if not key.startswith(INTERNAL_PREFIX)
         ]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.set_attributes)
     def set_attributes(self, name: str, values: dict[str, str | None], transient: bool = False) -> Update:
-        """Set node attributes; None deletes one. Transient attributes last until the node goes down."""
         if any(key.startswith(INTERNAL_PREFIX) and value is not None for key, value in values.items()):
             message = f"Attribute names that start with {INTERNAL_PREFIX} are reserved; choose another name."
             raise Refused(reports.bad_argument(message))
         return updates.SetNodeAttributes(node=self.node(name).id, values=values, transient=transient)
 
-    @change(Role.OPERATOR)
+    @makes(api.node.pause)
     def pause(self, name: str | None = None) -> Update:
-        """Pause the node: it keeps its groups and accepts no others."""
         return updates.PauseNode(node=self.node(name).id)
 
-    @change(Role.OPERATOR)
+    @makes(api.node.drain)
     def drain(self, name: str | None = None) -> Update:
-        """Pause the node and move its groups to other nodes where possible."""
         return drain.drain(self.config, self.node(name)).update
 
-    @query()
+    @answers(api.node.stuck)
     def stuck(self, name: str | None = None) -> list[Plain]:
-        """Return the node's groups that no other node can take, each with the reason."""
         node = self.node(name)
         return [
             {"group": self.config.groups[group].name, "because": because}
             for group, because in drain.drain(self.config, node).stay
         ]
 
-    @query()
+    @answers(api.node.drain_plan)
     def drain_plan(self, name: str | None = None) -> Plain:
-        """Ask the other nodes whether they are ready for the node's groups. Return the nodes to ``avoid`` for each
-        group, the groups that would ``stay``, the wanted ones among the ``moves`` of this drain and of an earlier
-        one that has not been ended, and the ``unchecked`` nodes.
-        """
         node = self.node(name)
         checked = check_others(self.access, self.config, node)
         config = checked.config
@@ -155,14 +135,12 @@ class NodeHandler(Handler):
             "unchecked": checked.unchecked,
         }
 
-    @change(Role.OPERATOR)
+    @makes(api.node.drain_avoiding)
     def drain_avoiding(self, name: str, avoid: dict[str, list[str]]) -> Update:
-        """Like ``drain``, but keep groups off the nodes in ``avoid``. A group without another target stays."""
         return drain.drain(self.config, self.node(name), self._avoided(avoid)).update
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.stop_avoiding)
     def stop_avoiding(self, name: str, avoid: dict[str, list[str]]) -> Update:
-        """Like ``stop``, but a group goes to a node in ``avoid`` only if it has no other target."""
         return drain.stop(self.config, self.node(name), self._avoided(avoid))
 
     def _avoided(self, avoid: dict[str, list[str]]) -> Avoided:
@@ -171,37 +149,30 @@ class NodeHandler(Handler):
             for group, nodes in avoid.items()
         }
 
-    @query()
+    @answers(api.node.best_target)
     def best_target(self, group: str) -> str:
-        """Ask the other nodes whether they are ready for the group. Return the best one, or an empty string if all
-        are equally ready.
-        """
         node = ready_target(self.access, self.config, self.group(group))
         return "" if node is None else self.config.node_name(node)
 
-    @change(Role.OPERATOR)
+    @makes(api.node.resume)
     def resume(self, name: str | None = None) -> Update:
-        """Resume a paused node. Groups that a drain moved away return."""
         config, node, now_ms = self.config, self.node(name), time.time_ns() // 1_000_000
         self.notes += drain.describe_delayed_returns(config, node, now_ms)
         return drain.resume(config, node, now_ms)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.stop)
     def stop(self, name: str | None = None) -> Update:
-        """Move the node's groups away, then stop its service."""
         return updates.StopNode(node=self.node(name).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.confirm_down)
     def confirm_down(self, name: str) -> Update:
-        """Declare the node down. The caller must have made sure that the machine is off."""
         node = self.node(name)
         if refusal := survivor_refusal(self.config, self.access.view(), node, confirming=True):
             raise Refused(refusal)
         return updates.ConfirmNodeDown(node=node.id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.fence)
     def fence(self, name: str) -> fencing.Fenced:
-        """Fence the node now, by running its fence devices from this node."""
         node = self.node(name)
         if node.id == self.access.node_id():
             raise Refused(
@@ -226,12 +197,10 @@ class NodeHandler(Handler):
         refusal = super().execute(update.update, request)
         return None if refusal is None else update.unconfirmed(refusal.code)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.clear_quarantine)
     def clear_quarantine(self, name: str) -> Update:
-        """End the quarantine of a node that was lost too often."""
         return updates.ClearQuarantine(node=self.node(name).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.node.evict)
     def evict(self, name: str) -> Update:
-        """Evict a node that is down. The coordinator removes its vote first."""
         return updates.EvictNode(node=self.node(name).id)

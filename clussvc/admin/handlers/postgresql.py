@@ -6,9 +6,9 @@ import json
 import re
 from typing import Any, Final
 
-from clussvc.admin.handlers.base import Handler, Refused, query
-from clussvc.admin.roles import Role
-from clussvc.admin.views.dto import Plain
+from clussvc import api
+from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.api.requests import Plain
 from clussvc.groups.providers import readiness_values
 from clussvc.groups.replica_users import READER_TYPE, replicas_used_by
 from clussvc.health.primary_address import REPLICA_TYPE
@@ -29,9 +29,8 @@ _STATUS_NODE_UNREACHABLE: Final = 5051
 class PostgreSQLHandler(Handler):
     """Replicated PostgreSQL databases, for the ``cluster postgresql`` commands."""
 
-    @query()
+    @answers(api.postgresql.describe)
     def describe(self, group: str) -> Plain:
-        """Return the groups, resources and nodes of the database whose primary or replicas are in this group."""
         config, (service, replica) = self.config, self._database(group)
         primary, own = service.primary, config.groups[service.primary.group]
         readers = [
@@ -62,13 +61,8 @@ class PostgreSQLHandler(Handler):
             ],
         }
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.postgresql.start_job)
     def start_job(self, group: str, node: str, job_id: str, name: str, arguments: str, other: str = "") -> Plain:
-        """Start a job on a node, once for each ``job_id``. ``arguments`` is a JSON object.
-
-        The jobs are internal to the commands, and may change between releases. An empty ``group`` stands for the
-        default properties, and ``other`` names a second database.
-        """
         if self.config.level < 2:
             message = "PostgreSQL operations need functional level 2. Upgrade all nodes, and raise the level."
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
@@ -85,9 +79,8 @@ class PostgreSQLHandler(Handler):
             self.access.audit("database-job", message, self.author)
         return state
 
-    @query(Role.ADMINISTRATOR)
+    @answers(api.postgresql.job)
     def job(self, node: str, job_id: str) -> Plain:
-        """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``."""
         return self._ask(self.node(node), job_id)
 
     def _ask(self, node: Node, job_id: str, **more: Any) -> Plain:

@@ -6,9 +6,10 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from clussvc.admin.handlers.base import Refused
-from clussvc.admin.values import Assigned, common_changes, private_changes
+from clussvc.admin.values import common_changes, private_changes
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.global_update.secret_values import Holder, shown_private
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.properties import common_values, kind_of

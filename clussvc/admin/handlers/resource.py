@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from clussvc import api
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network.addresses import address_notes, address_refusal
@@ -19,7 +20,7 @@ from clussvc.admin.checks.promotion import (
     possible_owners,
     with_best_placement,
 )
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import (
     common_changes_of,
     common_rows,
@@ -28,10 +29,10 @@ from clussvc.admin.handlers.properties import (
     without_instances,
 )
 from clussvc.admin.list_values import comma_notes
-from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, private_changes
+from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto, instances
-from clussvc.admin.views.dto import Plain
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
@@ -49,11 +50,8 @@ from clussvc.resources.checkpoints import checkpoints_of, counted_size, normaliz
 class ResourceHandler(Handler):
     """Resources."""
 
-    @query()
+    @answers(api.resource.status)
     def status(self, name: str | None = None, node: str | None = None) -> list[Plain]:
-        """Return one resource or all, limited to those that ``node`` runs if it is given. The instances of a resource
-        in a parallel group are nested in it.
-        """
         owner, named = self.node(node).id if node else None, self.resource(name) if name else None
         view = self.access.view()
         config = observed(self.config, view)
@@ -63,38 +61,33 @@ class ResourceHandler(Handler):
             one for each, one in shown if owner is None or config.groups[each.group].owned == owner or one["instances"]
         ]
 
-    @query()
+    @answers(api.resource.instance)
     def instance(self, name: str, node: str) -> str:
-        """Return the name of the resource's instance on the node, for a resource of a parallel group."""
         found = instances.resource_instance_on(self.config, self.resource(name), self.node(node))
         if isinstance(found, Report):
             raise Refused(found)
         return found.name
 
-    @query()
+    @answers(api.resource.properties)
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Return the common properties of one resource or of all."""
         return common_rows([self.resource(name)] if name else without_instances(self.config.resources.values()))
 
-    @query()
+    @answers(api.resource.private)
     def private(self, name: str | None = None) -> list[Plain]:
-        """Return the private properties of one resource or of all."""
         resources = [self.resource(name)] if name else without_instances(self.config.resources.values())
         return [line for one in resources for line in private_rows(self.config, one, one.name)]
 
-    @query()
+    @answers(api.resource.dependencies)
     def dependencies(self, name: str) -> list[Plain]:
-        """Return the resource's direct dependencies."""
         config, view = self.config, self.access.view()
         providers = self.resource(name).depends_on
         return [instances.resource_of(config, config.resources[provider], view) for provider in providers]
 
-    @query()
+    @answers(api.resource.owners)
     def owners(self, name: str) -> list[str]:
-        """Return the possible owners."""
         return dto.names_of(self.config, possible_owners(self.config, self.resource(name)))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.create)
     def create(
         self,
         name: str,
@@ -104,7 +97,6 @@ class ResourceHandler(Handler):
         common: list[Assigned] | None = None,
         private: list[Assigned] | None = None,
     ) -> Any:
-        """Create a resource, which starts offline."""
         info, name = self.type_info(type), self.new_name("resource", name)
         group_id = self.group(group).id
         blank = Resource(id=ResourceId(""), name=name, type=info.name, group=group_id)
@@ -128,98 +120,81 @@ class ResourceHandler(Handler):
 
         return DeferredUpdate(build)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.delete)
     def delete(self, name: str) -> Update:
-        """Delete the resource."""
         return delete_update(self.config, self.resource(name))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.rename)
     def rename(self, name: str, new_name: str) -> Update:
-        """Rename the resource."""
         return rename_update(self.config, self.resource(name), self.new_name("resource", new_name))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.move)
     def move(self, name: str, group: str) -> Update:
-        """Move the resource to another group."""
         return updates.MoveResource(resource=self.resource(name).id, group=self.group(group).id)
 
-    @change(Role.OPERATOR)
+    @makes(api.resource.online)
     def online(self, name: str) -> Update:
-        """Bring the resource and its dependencies online."""
         resource = self.resource(name)
         online = updates.OnlineResource(resource=resource.id)
         group = self.config.groups[resource.group]
         return online_during_maintenance(self.config, group, with_best_placement(self.config, group, online))
 
-    @change(Role.OPERATOR)
+    @makes(api.resource.offline)
     def offline(self, name: str) -> Update:
-        """Take the resource and its dependents offline."""
         return updates.OfflineResource(resource=self.resource(name).id)
 
-    @change(Role.OPERATOR)
+    @makes(api.resource.restart)
     def restart(self, name: str) -> Update:
-        """Stop the resource and its dependents, and start them again on the same node. Needs functional level 2."""
         resource = self.resource(name)
         return updates.RestartResources(group=resource.group, resource=resource.id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.enable)
     def enable(self, name: str) -> Update:
-        """Allow a disabled resource to start again. It stays offline until then. Needs functional level 2."""
         return updates.SetResourceProperties(resource=self.resource(name).id, common={"Enabled": 1})
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.disable)
     def disable(self, name: str) -> Update:
-        """Stop the resource and its dependents, and skip them when the group starts. Needs functional level 2."""
         return updates.SetResourceProperties(resource=self.resource(name).id, common={"Enabled": 0})
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.fail)
     def fail(self, name: str) -> Update:
-        """Mark the resource as failed."""
         return updates.FailResource(resource=self.resource(name).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.force_leader)
     def force_leader(self, name: str, node: str) -> Update:
-        """Force the promotion of the replica on a node, although it may lack commits."""
         if (refusal := force_refusal(self.config, self.resource(name))) is not None:
             raise Refused(refusal)
         if (refusal := ban_refusal(self.config, self.resource(name), self.node(node).id)) is not None:
             raise Refused(refusal)
         return force_update(self.config, self.resource(name), self.node(node).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.add_dependency)
     def add_dependency(self, name: str, provider: str) -> Update:
-        """Make the resource depend on ``provider``."""
         return updates.AddDependency(resource=self.resource(name).id, provider=self.resource(provider).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.set_alternatives)
     def set_alternatives(self, name: str, expression: str) -> Update:
-        """Set which dependencies suffice, as in ``[A] or [B]``. Without an "or", all are required."""
         sets = tuple(tuple(self.resource(one).id for one in each) for each in parse_expression(expression))
         return updates.SetAlternatives(resource=self.resource(name).id, sets=sets)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.remove_dependency)
     def remove_dependency(self, name: str, provider: str) -> Update:
-        """Remove the dependency on ``provider``."""
         return updates.RemoveDependency(resource=self.resource(name).id, provider=self.resource(provider).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.add_owner)
     def add_owner(self, name: str, node: str) -> Update:
-        """Add a possible owner."""
         return updates.AddPossibleOwner(resource=self.resource(name).id, node=self.node(node).id)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.set_all_owners)
     def set_all_owners(self, name: str, listed: bool = False) -> Update:
-        """Make all nodes possible owners, including future ones unless ``listed`` is set. Needs functional level 2."""
         return updates.SetAllOwners(resource=self.resource(name).id, listed=listed)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.remove_owner)
     def remove_owner(self, name: str, node: str) -> Update:
-        """Remove a possible owner."""
         return updates.RemovePossibleOwner(resource=self.resource(name).id, node=self.node(node).id)
 
-    @query()
+    @answers(api.resource.checkpoints)
     def checkpoints(self, name: str, secret: bool = False) -> list[Plain]:
-        """Return the checkpointed files and directories, or with ``secret`` the encrypted ones."""
         resource = self.resource(name)
         return [
             {
@@ -232,9 +207,8 @@ class ResourceHandler(Handler):
             if each.secret == secret
         ]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.add_checkpoints)
     def add_checkpoints(self, name: str, paths: list[str], secret: bool = False) -> Update:
-        """Add checkpoints: files and directories that follow the resource. ``secret`` ones are encrypted."""
         resource, paths = self.resource(name), [*map(normalize_path, paths)]
         for path in paths:
             for disk in self.config.resources.values():
@@ -249,20 +223,18 @@ class ResourceHandler(Handler):
             raise Refused(refusal)
         return updates.SetCheckpoints(resource=resource.id, add=tuple(paths), secret=secret)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.remove_checkpoints)
     def remove_checkpoints(self, name: str, paths: list[str], secret: bool = False) -> Update:
-        """Remove checkpoints. The files on the nodes are kept."""
         return updates.SetCheckpoints(
             resource=self.resource(name).id, remove=tuple(map(normalize_path, paths)), secret=secret
         )
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.set_properties)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set common properties."""
         resource = self.resource(name)
         return updates.SetResourceProperties(resource=resource.id, common=common_changes_of(resource, assigned, reset))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource.set_private)
     def set_private(
         self,
         name: str,
@@ -271,9 +243,6 @@ class ResourceHandler(Handler):
         expected: list[Assigned] | None = None,
         expected_absent: list[str] | None = None,
     ) -> Update:
-        """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match. An online
-        resource may reload them; otherwise they take effect at its next start.
-        """
         resource = self.resource(name)
         info = self.type_info(resource.type)
         marked = marked_names(self.config, resource)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.handlers.base import Handler, Refused, change, query
+from clussvc import api
+from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import common_changes_of, private_rows, raise_if_refused
-from clussvc.admin.roles import Role
-from clussvc.admin.values import Assigned, private_changes
+from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
@@ -21,9 +22,8 @@ from clussvc.resources.known_types import known_types, type_names
 class ResourceTypeHandler(Handler):
     """Resource types."""
 
-    @query()
+    @answers(api.resource_type.types)
     def types(self, name: str | None = None) -> list[Plain]:
-        """Return one type or all. A single type that this node has also comes with its ``suspension``."""
         found = [dto.type_of(self._documented(each)) for each in ([name] if name else type_names(self.config))]
         if name:
             here = self.config.node_name(self.access.node_id())
@@ -43,24 +43,21 @@ class ResourceTypeHandler(Handler):
         docs = {known.name: known.doc for known in installed}
         return replace(info, private=tuple(replace(each, doc=docs.get(each.name, "")) for each in info.private))
 
-    @query()
+    @answers(api.resource_type.private)
     def private(self, name: str | None = None) -> list[Plain]:
-        """Return the private properties of one type or of all."""
         known = known_types(self.config)
         names = [self.type_info(name).name] if name else type_names(self.config)
         return [line for each in names for line in private_rows(self.config, known[each.casefold()], each)]
 
-    @query()
+    @answers(api.resource_type.owners)
     def owners(self, name: str) -> list[str]:
-        """Return the nodes that have not reported the type as missing."""
         folded = self.type_info(name).name.casefold()
         return [node.name for node in self.config.nodes.values() if folded not in node.lacking]
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource_type.create)
     def create(
         self, name: str, looks_alive_ms: int | None = None, is_alive_ms: int | None = None, type: str = ""
     ) -> Update:
-        """Register a type that a package has installed on this node. ``type``, if given, is its name in the package."""
         installed = self.access.installed_types()
         real_names = {each.name.casefold() for each in installed}
         name, type = (resolve_alias(each, real_names) for each in (name, type))
@@ -83,20 +80,17 @@ class ResourceTypeHandler(Handler):
             return register
         return updates.Batch(updates=(register, updates.SetTypeProperties(type=found.name, common=common)))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource_type.delete)
     def delete(self, name: str) -> Update:
-        """Unregister a type that no resource uses."""
         return updates.DeleteType(type=self.type_info(name).name)
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource_type.set_properties)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set common properties. They apply to resources that do not override them."""
         info = self.type_info(name)
         return updates.SetTypeProperties(type=info.name, common=common_changes_of(info, assigned, reset))
 
-    @change(Role.ADMINISTRATOR)
+    @makes(api.resource_type.set_private)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Set private properties. The cluster stores them but does not use them."""
         info = self.type_info(name)
         present = known_types(self.config)[info.name.casefold()].private
         changes = private_changes(f"resource type {info.name!r}", present, None, assigned, reset)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.groups.progress import FAILURE_STANDS_MS, Progress, Stage, of_all
 from clussvc.ports import ClusterAccess
 

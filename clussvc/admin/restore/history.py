@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.document.layout import (
     AGENT,
     ATTRIBUTES,
@@ -23,7 +24,7 @@ from clussvc.admin.document.layout import (
     TYPE,
     WISH,
 )
-from clussvc.admin.many import Change
+from clussvc.api.requests import Change
 from clussvc.codec import to_plain
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
@@ -175,9 +176,9 @@ def renames(found: EarlierState) -> Iterator[Change]:
         if former == present:
             continue  # It was renamed and then renamed back.
         if kind == "cluster":
-            yield "Cluster", "rename", [former], {}
+            yield api.cluster.rename(former)
         elif kind in _RENAMED:
-            yield _RENAMED[kind], "rename", [present, former], {}
+            yield Change(_RENAMED[kind], "rename", (present, former), {})
 
 
 def earlier_document(config: Config, found: EarlierState, *, desired_states: bool = False) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from clussvc.admin.document import checked
 from clussvc.admin.document.layout import LEFT_OUT, PARAMETERS, RESOURCES
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.model.config import Config
 
 

@@ -15,9 +15,9 @@ import msgspec
 
 from clussvc.admin.document import BadDocument, checked, with_secrets
 from clussvc.admin.document.layout import RESOURCES, WISH, Plain
-from clussvc.admin.many import Change
 from clussvc.admin.restore.differences import fixed_settings, reset_later_values, unrestored_settings
 from clussvc.admin.restore.ignored_values import ignored_values
+from clussvc.api.requests import Change
 from clussvc.global_update.object_values import NODE, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
 
@@ -55,10 +55,10 @@ def renames_to_backup(config: Config, document: Plain) -> Iterator[Change]:
         renamed = {each.id: former[each.id] for each in objects if former.get(each.id, each.name) != each.name}
         wanted = {name.casefold() for name in renamed.values()}
         aside = {each.id: f"{each.name[:40]} ({each.id[:12]})" for each in objects if each.name.casefold() in wanted}
-        yield from ((kind, "rename", [each.name, aside[each.id]], {}) for each in objects if each.id in aside)
+        yield from (Change(kind, "rename", (each.name, aside[each.id]), {}) for each in objects if each.id in aside)
         for item in objects:
             if item.id in renamed:
-                yield kind, "rename", [aside.get(item.id, item.name), renamed[item.id]], {}
+                yield Change(kind, "rename", (aside.get(item.id, item.name), renamed[item.id]), {})
 
 
 def fit_to_cluster(config: Config, document: Plain) -> tuple[Plain, list[str]]:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.admin.many import Change
+from clussvc import api
 from clussvc.admin.wire import CHANGES_MAX
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Change
 from clussvc.codec import PROPOSAL_BYTES_MAX
 
 STEP_BYTES_MAX: Final = PROPOSAL_BYTES_MAX * 3 // 4
@@ -30,12 +32,12 @@ def steps_of(changes: Sequence[Change]) -> Iterator[list[Change]]:
     step_bytes = 0
     for change in changes:
         change_bytes = size_of(change[2:])
-        too_early = change[:2] == ("Resource", "move") and any(each in change[2][1:] for each in created)
+        too_early = change.is_a(api.resource.move) and change.argument("group") in created
         if step and (too_early or len(step) == CHANGES_MAX or step_bytes + change_bytes > STEP_BYTES_MAX):
             yield step
             step, step_bytes, created = [], 0, []
-        if change[:2] == ("Group", "create") and change[2][1:]:
-            created.append(change[2][0])
+        if change.is_a(api.group.create) and change.args[1:]:
+            created.append(change.argument("name"))
         step.append(change)
         step_bytes += change_bytes
     if step:
@@ -64,8 +66,8 @@ def size_of(value: Any) -> int:
     """Return an upper estimate of the bytes that a plain value takes in the Raft log."""
     if isinstance(value, str):
         return len(value.encode(errors="replace")) + _ITEM_BYTES
+    if isinstance(value, Assigned):  # It carries its value both as text and as parts. Only one is stored.
+        return size_of(value.name) + max(size_of(value.text), size_of(value.parts))
     if isinstance(value, Mapping):
-        if "parts" in value:  # An assignment carries its value both as text and as parts. Only one is stored.
-            return size_of(value["name"]) + max(size_of(value["text"]), size_of(value["parts"]))
         return sum(map(size_of, value.values())) + _ITEM_BYTES
     return sum(map(size_of, value)) + _ITEM_BYTES if isinstance(value, (list, tuple)) else _ITEM_BYTES

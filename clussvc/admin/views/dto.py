@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import asdict
-from typing import Any, Final
+from typing import Final
 
+from clussvc.api.requests import Plain
 from clussvc.global_update.object_values import alternatives_of
 from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.global_update.undo_marks import undone_change
@@ -39,8 +40,6 @@ from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.model.wording import plain_wording
-
-Plain = dict[str, Any]
 
 
 def report_of(report: Report) -> Plain:

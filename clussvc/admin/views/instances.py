@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from clussvc.admin.views import dto
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.refusals import instance_elsewhere, instance_required
 from clussvc.groups.reporting.status import has_instances, parallel_group_summary, resource_summary

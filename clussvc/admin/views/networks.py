@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.membership.connectivity import failure_reason, interface_states, network_state, reported_interface, subnets
 from clussvc.model.config import Config, Network, Node
 from clussvc.model.states import InterfaceState

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.model.config import Config
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.resources.farm_state import Farm, FarmHealth, FarmHost, FarmProblem, HostCondition

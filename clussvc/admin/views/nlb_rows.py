@@ -6,7 +6,7 @@ import time
 from ipaddress import IPv4Address, ip_address
 from typing import Final
 
-from clussvc.admin.views.dto import Plain
+from clussvc.api.requests import Plain
 from clussvc.nlb.config.parameters import HostParameters, InterfaceAddress
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.nlb.config.properties import NlbProperties

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from clussvc import api
 from cluster_cli.commands import common
 from cluster_cli.commands.file_server import membership
 from cluster_cli.commands.file_server.jobs import Server, failure, run_job
@@ -16,7 +17,7 @@ from cluster_cli.session import CommandFailed, Session
 def run(invocation: Invocation, session: Session) -> Screen:
     """Run the command."""
     session.require_level_2_release()
-    found: Sequence[Server] = session.call("FileServer", "describe", invocation.name)
+    found: Sequence[Server] = session.call(api.file_server.describe(invocation.name))
     if not invocation.name:
         return _listing(found)
     if len(found) > 1:

@@ -8,6 +8,7 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc import api
 from cluster_cli.session import CommandFailed, Session
 
 Server = Mapping[str, Any]
@@ -47,10 +48,10 @@ def run_job(
         remedy = f'start its disk first: cluster resource start "{server["disk"] or server["name"]}"'
         raise failure(server, "not-online", f"its group has no owner; {remedy}")
     job_id, texts = os.urandom(12).hex(), (json.dumps(arguments), json.dumps(values or {}))
-    state = session.call("FileServer", "start_job", server["name"], node, job_id, name, *texts)
+    state = session.call(api.file_server.start_job(server["name"], node, job_id, name, *texts))
     while "progress" in state:
         time.sleep(POLL_INTERVAL_S)
-        state = session.call("FileServer", "job", node, job_id)
+        state = session.call(api.file_server.job(node, job_id))
     if "error" in state:
         raise failure(server, state["code"], state["error"])
     result: Mapping[str, Any] = state["result"]

@@ -11,12 +11,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change
 from clussvc.model.resources import domains
 from cluster_cli import secret_options
 from cluster_cli.commands import common
 from cluster_cli.commands.file_server.jobs import Server, failure, run_job
-from cluster_cli.commands.mirror.creation import Change, assigned
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState
@@ -36,9 +38,7 @@ def join(invocation: Invocation, session: Session, server: Server) -> Screen:
     values = _wanted_values(invocation, session, server)
     wanted, user = domains.settings_of(values), _user(invocation, "--user, such as --user Administrator")
     _check_nodes(session, server)
-    changes: list[Change] = [
-        ("Resource", "set_private", server["name"], [assigned(*each) for each in values.items()], [])
-    ]
+    changes: list[Change] = [api.resource.set_private(server["name"], [assigned(*each) for each in values.items()], [])]
     name, name_changes = ("", []) if invocation.has("nodns") else _name_changes(session, server, wanted)
     if name_changes:
         # A refusal, such as that another group has the name, must come before the account is created.
@@ -82,7 +82,7 @@ def leave(invocation: Invocation, session: Session, server: Server) -> Screen:
         raise failure(server, "accounts-in-use", text)
     names = [each["name"] for each in server["network_names"] if _uses_keytab_of(server, each)]
     unpublished = ["SecureUpdates", "Keytab", "DnsServers", "RequireDNS", "RequireKerberos"]
-    changes: list[Change] = [("Resource", "set_private", name, [], unpublished) for name in names]
+    changes: list[Change] = [api.resource.set_private(name, [], unpublished) for name in names]
     if session.whatif:
         session.note("The domain was not contacted. Only the changes of the Network Name are shown.")
         session.change_many(changes)
@@ -97,7 +97,7 @@ def leave(invocation: Invocation, session: Session, server: Server) -> Screen:
             _change_and_wait(session, "offline", name)
         result = run_job(session, server, "leave", **login)
         reset = ["Domain", "ComputerName", "DomainControllers"]
-        session.change_many([*changes, ("Resource", "set_private", server["name"], [], reset)])
+        session.change_many([*changes, api.resource.set_private(server["name"], [], reset)])
     finally:
         for name in sorted(running - _online(session, server)):
             _change_and_wait(session, "online", name)
@@ -116,7 +116,7 @@ def _uses_keytab_of(server: Server, name: Mapping[str, Any]) -> bool:
 def _check_changes(session: Session, changes: Sequence[Change]) -> None:
     """Raise the cluster's refusal of these changes, without their numbers, which the user has never seen."""
     try:
-        session.call("Configuration", "suppose", [[*each[:2], [*each[2:]], {}] for each in changes])
+        session.call(api.configuration.suppose([*changes]))
     except CommandRefused as refused:
         message = re.sub(r"This is change \d+ of .*$", "Nothing was changed.", refused.report.message)
         raise CommandRefused(replace(refused.report, message=message)) from None
@@ -142,7 +142,7 @@ def _wanted_values(invocation: Invocation, session: Session, server: Server) -> 
         hint = " (--name)" if problems[0].startswith("ComputerName") else ""
         raise failure(server, "bad-property", problems[0] + hint)
     wanted = domains.settings_of(values)
-    for other in session.call("FileServer", "describe"):
+    for other in session.call(api.file_server.describe()):
         theirs = domains.settings_of(_values_of(other))
         if other["name"] != server["name"] and (theirs.domain, theirs.computer) == (wanted.domain, wanted.computer):
             text = (
@@ -190,28 +190,30 @@ def _name_changes(session: Session, server: Server, wanted: domains.DomainSettin
     given = [assigned(*each) for each in values.items()]
     if found is not None:
         name, reset = found["name"], ["TsigKey", *([] if addresses else ["DnsServers"])]
-        needs = [("Resource", "add_dependency", name, disk) for disk in disks if disk not in found["needs"]]
-        return name, [*needs, ("Resource", "set_private", name, given, reset)]
-    taken = {each["name"].casefold() for each in session.call("Resource", "status")}
+        needs = [api.resource.add_dependency(name, disk) for disk in disks if disk not in found["needs"]]
+        return name, [*needs, api.resource.set_private(name, given, reset)]
+    taken = {each["name"].casefold() for each in session.call(api.resource.status())}
     name = f"{server['group']} Name"
     name = f"{name} {wanted.computer}" if name.casefold() in taken else name
     given.append(assigned("Name", wanted.computer))
-    changes: list[Change] = [("Resource", "create", name, "Network Name", server["group"], False, [], given)]
-    changes += [("Resource", "add_dependency", name, each) for each in (*server["addresses"], *disks)]
+    changes: list[Change] = [api.resource.create(name, "Network Name", server["group"], False, [], given)]
+    changes += [api.resource.add_dependency(name, each) for each in (*server["addresses"], *disks)]
     if server["alternatives"]:
-        changes.append(("Resource", "set_alternatives", name, server["alternatives"]))
+        changes.append(api.resource.set_alternatives(name, server["alternatives"]))
     return name, changes
 
 
 def _online(session: Session, server: Server) -> set[str]:
-    resources: Sequence[Mapping[str, Any]] = session.call("Resource", "status")
+    resources: Sequence[Mapping[str, Any]] = session.call(api.resource.status())
     return {each["name"] for each in resources if each["group"] == server["group"] and each["state"] == "Online"}
 
 
 def _change_and_wait(session: Session, method: str, name: str) -> None:
     """Start, stop or restart a resource. The command itself is the administrator's consent."""
     session.on_risk = "proceed"
-    session.change("Resource", method, name)
+    session.change(
+        {"online": api.resource.online, "offline": api.resource.offline, "restart": api.resource.restart}[method](name)
+    )
     _wait(session, "resource offline" if method == "offline" else "resource online", name)
 
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from graphlib import TopologicalSorter
-from typing import Any, Final
+from typing import Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.requests import Change
 from cluster_cli.commands import common
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
@@ -17,18 +18,18 @@ INSTANCES_STOP_S: Final = 300.0
 
 def delete_with_resources(session: Session, name: str) -> Screen:
     """Delete the resources and the group in one change. A parallel group follows once its instances have stopped."""
-    group = common.single(session.call("Group", "status", name))
+    group = common.single(session.call(api.group.status(name)))
     name = group["name"]
     if session.has_impact:
         _require_no_dependents(session, name)
     resources = _dependents_first(session, name)
-    last = ("Group", "delete", name)
-    changes: list[Sequence[Any]] = [("Resource", "delete", each) for each in resources]
+    last = api.group.delete(name)
+    changes: list[Change] = [api.resource.delete(each) for each in resources]
     in_two_steps = bool(resources and group["instances"])
     changes += [] if in_two_steps else [last]
-    replicas = session.call("Group", "health", name)["replica_group"] if session.has_impact else ""
+    replicas = session.call(api.group.health(name))["replica_group"] if session.has_impact else ""
     if not session.whatif:
-        session.assess([(*each, {}) for each in changes])
+        session.assess(changes)
     session.progress(f"Deleting resource group '{name}'...")
     session.change_many(changes)
     if replicas:
@@ -37,7 +38,7 @@ def delete_with_resources(session: Session, name: str) -> Screen:
         session.note(f"Group '{name}' itself would be deleted once its instances have stopped.")
     elif in_two_steps:
         _wait_for_instances(session, name)
-        session.change(*last)
+        session.change(last)
     members = f" with its resources: {', '.join(resources)}" if resources else ""
     return Screen(text=f"Deleted group '{name}'{members}.", data={"group": name, "resources": resources})
 
@@ -45,21 +46,21 @@ def delete_with_resources(session: Session, name: str) -> Screen:
 def _require_no_dependents(session: Session, group: str) -> None:
     """Raise the refusal that the last step would get because another group names this one."""
     try:
-        session.call("Configuration", "suppose", [["Group", "delete", [group], {}]])
+        session.call(api.configuration.suppose([api.group.delete(group)]))
     except CommandRefused as refused:
         if refused.report.code == "dependents-exist":
             raise
 
 
 def _dependents_first(session: Session, group: str) -> list[str]:
-    names = [each["name"] for each in session.call("Resource", "status") if each["group"] == group]
-    providers = {name: [each["name"] for each in session.call("Resource", "dependencies", name)] for name in names}
+    names = [each["name"] for each in session.call(api.resource.status()) if each["group"] == group]
+    providers = {name: [each["name"] for each in session.call(api.resource.dependencies(name))] for name in names}
     return [*TopologicalSorter(providers).static_order()][::-1]
 
 
 def _wait_for_instances(session: Session, name: str) -> None:
     def poll() -> WaitState:
-        left = common.single(session.call("Group", "status", name))["instances"]
+        left = common.single(session.call(api.group.status(name)))["instances"]
         return WaitState.PENDING if left else WaitState.DONE
 
     if session.wait(poll, INSTANCES_STOP_S) is not WaitState.DONE:

@@ -6,6 +6,7 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from cluster_cli.commands import common
@@ -47,7 +48,7 @@ def restart(name: str, session: Session) -> Screen:
 
 
 def _request_restart(name: str, process: str, session: Session) -> Mapping[str, Any]:
-    reply: Mapping[str, Any] = session.call("Upkeep", "restart", name, process)
+    reply: Mapping[str, Any] = session.call(api.upkeep.restart(name, process))
     if reply.get("never"):
         remedy = f"Use 'cluster node {name} /pause /drain /wait', and then 'systemctl restart clussvc' there."
         raise CommandFailed(

@@ -6,6 +6,9 @@ import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
+from clussvc.api.owners import Owner
+from clussvc.api.requests import Change
 from cluster_cli.commands import common, moving
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, WaitState
@@ -23,12 +26,12 @@ def restart(invocation: Invocation, session: Session, name: str) -> tuple[WaitSt
     if not session.has_impact:
         message = "The answering node runs an earlier release, which cannot restart; use /offline and /online."
         raise CommandFailed(50, message, "not-supported")
-    kind = common.OBJECT_OF_KIND[invocation.object]
+    kind = invocation.object.capitalize()
     if node := invocation.argument("node"):
-        name = session.call(kind, "instance", name, node)
-    row = common.single(session.call(kind, "status", name))
+        name = session.call((api.group.instance if kind == "Group" else api.resource.instance)(name, node))
+    row = common.single(session.call(Owner.of(invocation.object, name).status()))
     group = row["name"] if kind == "Group" else row["group"]
-    steps = session.call("Group", "restart_steps", group)
+    steps = session.call(api.group.restart_steps(group))
     if not steps:
         session.progress(f"Restarting {invocation.object} '{name}'...\n")
         return _restart_one(session, kind, name, group, common.wait_timeout(invocation, WAIT_S))
@@ -57,6 +60,10 @@ def restart(invocation: Invocation, session: Session, name: str) -> tuple[WaitSt
     return WaitState.DONE, ""
 
 
+def _restart_of(kind: str, name: str) -> Change:
+    return api.group.restart(name) if kind == "Group" else api.resource.restart(name)
+
+
 def _warn_of_last_hosts(session: Session, steps: Sequence[Mapping[str, Any]]) -> None:
     for step in steps:
         for farm in step.get("last_host_of", ()):
@@ -79,7 +86,7 @@ def _restart_together(
         f"All hosts must agree on {changed}, so these restart together, without draining: {', '.join(groups)}. "
         "No client is served until they are back, and open connections may break."
     )
-    session.change_many([("Resource", "restart", name) for name in groups])
+    session.change_many([api.resource.restart(name) for name in groups])
     if session.whatif:
         return WaitState.DONE, ""
     return moving.wait_until_online(session, sorted(set(groups.values())), limit_s)
@@ -99,20 +106,20 @@ def _collect(session: Session, kind: str, steps: Sequence[Mapping[str, Any]], na
             )
     for step in steps:
         for user in step["move_first"]:
-            session.change("Group", "move", user, targets[user])
-        session.change(kind, "restart", names[step["group"]])
+            session.change(api.group.move(user, targets[user]))
+        session.change(_restart_of(kind, names[step["group"]]))
 
 
 def _restart_one(session: Session, kind: str, name: str, group: str, limit_s: float | None) -> tuple[WaitState, str]:
     """Restart, and wait for the whole group and its firm dependents, which restart with it."""
-    source = None if session.whatif else common.single(session.call("Group", "status", group))["node"]
+    source = None if session.whatif else common.single(session.call(api.group.status(group)))["node"]
     dependents, began_s = moving.online_dependents(session, [group]), time.monotonic()
-    session.change(kind, "restart", name)
+    session.change(_restart_of(kind, name))
     progress, reason = moving.wait_until_online(session, [group], limit_s)
     if progress is WaitState.DONE and dependents:
         left_s = None if limit_s is None else max(0.0, began_s + limit_s - time.monotonic())
         progress, reason = moving.wait_until_online(session, dependents, left_s)
-    node = common.single(session.call("Group", "status", group))["node"]
+    node = common.single(session.call(api.group.status(group)))["node"]
     if progress is WaitState.DONE and node != source:
         problem = f"Group '{group}' did not start again on {source} and has failed over to {node}."
         return WaitState.FAILED, f'{problem} For the cause: cluster explain "{group}"'
@@ -125,14 +132,14 @@ def _restart_instance(
     """Restart one instance, and wait until it serves as before. Raises CommandFailed to end the rolling restart."""
 
     def current() -> Mapping[str, Any]:
-        steps = session.call("Group", "restart_steps", parent)
+        steps = session.call(api.group.restart_steps(parent))
         return next((each for each in steps if each["group"] == planned["group"]), planned)
 
-    in_sync = {each["group"] for each in session.call("Group", "restart_steps", parent) if each["in_sync"]}
+    in_sync = {each["group"] for each in session.call(api.group.restart_steps(parent)) if each["in_sync"]}
     moved = current()["move_first"]
     for user in moved:
         session.progress(f"Moving resource group '{user}' away from {planned['node']}...")
-        session.change("Group", "move", user, moving.ready_target(session, user))
+        session.change(api.group.move(user, moving.ready_target(session, user)))
         _require(*moving.wait_until_online(session, [user], limit_s))
     if users := current()["move_first"]:
         problem = f"No other node took over {', '.join(users)}, which would fail while '{name}' restarts"
@@ -152,7 +159,7 @@ def _await_in_sync(session: Session, parent: str, instances: Collection[str], li
 
     def poll() -> tuple[WaitState, str]:
         nonlocal since_s
-        steps = (each for each in session.call("Group", "restart_steps", parent) if each["group"] in instances)
+        steps = (each for each in session.call(api.group.restart_steps(parent)) if each["group"] in instances)
         if late := [each["node"] for each in steps if not (each["in_sync"] and each["connected"])]:
             since_s = time.monotonic()
             return WaitState.PENDING, f"The replica on {late[0]} is not in sync again yet."

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.model.errors import ClusterError
 from cluster_cli import impact, ssh
 from cluster_cli.commands import common, node
@@ -27,7 +28,7 @@ def shutdown(invocation: Invocation, session: Session) -> Screen:
     if not session.whatif:
         _confirm(session)
     session.progress("Stopping all groups, then the cluster service on all nodes...")
-    session.change("Cluster", "shut_down")
+    session.change(api.cluster.shut_down())
     try:
         progress, reason = common.wait_for_outcome(session, "cluster stop", [], limit_s)
         if progress is WaitState.DONE:
@@ -51,7 +52,7 @@ def _confirm(session: Session) -> None:
 
 
 def _still_answers(session: Session) -> tuple[WaitState, str]:
-    name = session.call("Node", "local")["name"]
+    name = session.call(api.node.local())["name"]
     return WaitState.PENDING, f"All groups have stopped, but the cluster service on {name} is still running."
 
 
@@ -78,7 +79,7 @@ def _other_nodes(session: Session, limit_s: float | None) -> dict[str, list[str]
             raise CommandFailed(1753, message, "cannot-connect")
         node.start_local_service(session)
         session.wait(lambda: WaitState.DONE if _nodes(session) else WaitState.PENDING, limit_s)
-    local = session.call("Node", "local")["name"]
+    local = session.call(api.node.local())["name"]
     return {each["name"]: [*each["addresses"], each["name"]] for each in _nodes(session) if each["name"] != local}
 
 
@@ -98,7 +99,7 @@ def _start(hosts: list[str]) -> str:
 def _nodes(session: Session) -> list[Mapping[str, Any]]:
     """Return the status of all nodes; nothing while no service answers."""
     try:
-        return list(session.call("Node", "status"))
+        return list(session.call(api.node.status()))
     except ClusterError as problem:
         if problem.code not in _NO_SERVICE:
             raise

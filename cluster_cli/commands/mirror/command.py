@@ -7,10 +7,12 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import api
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change
 from clussvc.model.resources.mirrors import format_size
 from cluster_cli.commands import common
 from cluster_cli.commands.mirror import creation
-from cluster_cli.commands.mirror.creation import assigned
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState
@@ -33,11 +35,11 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _replace(invocation, session, _one(session, name))
     if invocation.has("wait"):
         return _wait(invocation, session, name, _is_in_sync)
-    return _screen(session.call("Mirror", "status", invocation.name))
+    return _screen(session.call(api.mirror.status(invocation.name)))
 
 
 def _one(session: Session, name: str) -> Mirror:
-    found: Sequence[Mirror] = session.call("Mirror", "status", name)
+    found = session.call(api.mirror.status(name))
     if len(found) > 1:
         names = ", ".join(each["name"] for each in found)
         raise CommandFailed(87, f"Group '{name}' has several mirrored disks. Name one of: {names}.", "bad-argument")
@@ -70,11 +72,11 @@ def _screen(found: Sequence[Mirror]) -> Screen:
 
 def _wait(invocation: Invocation, session: Session, name: str, is_done: Callable[[Mirror], bool]) -> Screen:
     """With /wait, show the progress until ``is_done`` holds. Then show the mirror."""
-    found: list[Mirror] = session.call("Mirror", "status", name)
+    found = session.call(api.mirror.status(name))
     shown: dict[tuple[str, str], str] = {}
 
     def poll() -> WaitState:
-        found[:] = session.call("Mirror", "status", name)
+        found[:] = session.call(api.mirror.status(name))
         for each in found:
             for one in each["nodes"]:
                 if one["role"] != "owner" and shown.get((each["name"], one["node"])) != one["status"]:
@@ -98,14 +100,14 @@ def _create(invocation: Invocation, session: Session, group: str) -> Screen:
         file_system=invocation.argument("filesystem") or "ext4",
         mirror_id=invocation.argument("id") or "",
     )
-    exists = any(each["name"].casefold() == group.casefold() for each in session.call("Group", "status"))
+    exists = any(each["name"].casefold() == group.casefold() for each in session.call(api.group.status()))
     name, mount = creation.disk_name(session, group), invocation.argument("mount") or f"/srv/{group}"
     changes = creation.changes_for(session, request, group=group, name=name, mount=mount)
-    session.change_many(changes if exists else [("Group", "create", group, None), *changes])
+    session.change_many(changes if exists else [api.group.create(group, None), *changes])
     if session.whatif:
         return common.done("")
     session.advise(f"Bring it online with: cluster group {shlex.quote(group)} /online")
-    return _screen(session.call("Mirror", "status", name))
+    return _screen(session.call(api.mirror.status(name)))
 
 
 def _verify(invocation: Invocation, session: Session, mirror: Mirror) -> Screen:
@@ -114,7 +116,7 @@ def _verify(invocation: Invocation, session: Session, mirror: Mirror) -> Screen:
         message = f"'{name}' cannot be verified until it is online and in sync. See: cluster mirror list"
         raise CommandFailed(STATUS_INVALID_STATE, message, "not-in-sync")
     request = f"{'repair' if repair else 'verify'}-{time.time_ns() // 1_000_000}"
-    session.change("Resource", "set_private", name, [assigned("Verify", request)], [])
+    session.change(api.resource.set_private(name, [assigned("Verify", request)], []))
     screen = _wait(invocation, session, name, lambda each: not each["verifying"] and _is_in_sync(each))
     if screen.status or repair or not screen.data[0]["differing_bytes"]:
         return screen
@@ -131,7 +133,7 @@ def _replace(invocation: Invocation, session: Session, mirror: Mirror) -> Screen
     named, disk = invocation.argument("node"), invocation.argument("disk")
     if not named or not disk:
         raise CommandFailed(87, "/replace needs /node:NODE and /disk:DEVICE.", "bad-argument")
-    node = common.single(session.call("Node", "status", named))["name"]
+    node = common.single(session.call(api.node.status(named)))["name"]
     old = _end_to_replace(mirror, node)
     (kept,) = (each for each in mirror["nodes"] if each is not old)
     is_same_node = old["node"] == node
@@ -149,12 +151,12 @@ def _replace(invocation: Invocation, session: Session, mirror: Mirror) -> Screen
         assigned("Disks", [f"{kept['node']}={kept['disk']}", f"{node}={disk}"]),
         assigned("Addresses", [f"{kept['node']}={kept['address']}", f"{node}={address}"]),
     ]
-    changes: list[creation.Change] = [("Resource", "set_private", mirror["replica"], values, [])]
+    changes: list[Change] = [api.resource.set_private(mirror["replica"], values, [])]
     for resource in (mirror["replica"], mirror["name"]):
-        owners = session.call("Resource", "owners", resource)
-        changes += [("Resource", "add_owner", resource, node)] if node not in owners else []
-        changes += [("Resource", "remove_owner", resource, each) for each in owners if each not in (node, kept["node"])]
-    changes += [("Group", "online", old["instance"], None)] if is_same_node and old["instance"] else []
+        owners = session.call(api.resource.owners(resource))
+        changes += [api.resource.add_owner(resource, node)] if node not in owners else []
+        changes += [api.resource.remove_owner(resource, each) for each in owners if each not in (node, kept["node"])]
+    changes += [api.group.online(old["instance"], None)] if is_same_node and old["instance"] else []
     session.change_many(changes)
     if old["in_sync"] and invocation.has("wait") and not session.whatif:
         # The old disk counts as in sync until the node has let go of it.

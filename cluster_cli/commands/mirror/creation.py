@@ -12,11 +12,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from clussvc import api
+from clussvc.api.arguments import assigned
+from clussvc.api.requests import Change
 from clussvc.model.resources.mirrors import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK, PHYSICAL_DISK, format_size
 from cluster_cli.grammar.syntax import split_list
 from cluster_cli.session import CommandFailed, Session
-
-Change = tuple[Any, ...]
 
 XFS_BYTES_MIN: Final = 320 << 20
 SIZE_TOLERANCE: Final = 0.99
@@ -34,20 +35,14 @@ class MirrorRequest:
     """The id of existing disks whose data are to be used."""
 
 
-def assigned(name: str, value: str | int | Sequence[str]) -> dict[str, Any]:
-    """Convert a property to the wire format of the API."""
-    parts = [str(value)] if isinstance(value, str | int) else list(value)
-    return {"name": name, "text": ",".join(parts), "parts": parts, "format": None}
-
-
 def _bad(message: str) -> CommandFailed:
     return CommandFailed(87, message, "bad-argument")
 
 
-def check_disks(session: Session, disks: Mapping[str, str], **question: Any) -> list[Mapping[str, Any]]:
+def check_disks(session: Session, disks: Mapping[str, str], **question: Any) -> Sequence[Mapping[str, Any]]:
     """Have each node check its disk. Raises CommandFailed with all problems."""
     session.require_level_2_release()
-    found = [session.call("Mirror", "check_disk", node, disk, **question) for node, disk in disks.items()]
+    found = [session.call(api.mirror.check_disk(node, disk, **question)) for node, disk in disks.items()]
     nodes_with: dict[str, list[str]] = {}
     for each in found:
         for problem in each["problems"]:
@@ -83,7 +78,7 @@ def _unused(name: str, taken: Sequence[Mapping[str, Any]]) -> str:
 
 def disk_name(session: Session, group: str) -> str:
     """Return an unused name for a group's disk."""
-    return _unused(f"{group} Disk", session.call("Resource", "status"))
+    return _unused(f"{group} Disk", session.call(api.resource.status()))
 
 
 def changes_for(session: Session, request: MirrorRequest, *, group: str, name: str, mount: str) -> list[Change]:
@@ -93,9 +88,9 @@ def changes_for(session: Session, request: MirrorRequest, *, group: str, name: s
         raise _bad(f"A mirror cannot have the file system {request.file_system!r}. Choose ext4 or xfs.")
     if not re.fullmatch(r"([0-9a-fA-F]{8})?", request.mirror_id):
         raise _bad(f"{request.mirror_id!r} is not the id of a mirror, which has 8 hexadecimal digits.")
-    nodes = [each["name"] for each in session.call("Node", "status")]
-    disks, resources = _disks_by_node(request.disks, nodes), session.call("Resource", "status")
-    used = {each["port"] for each in session.call("Mirror", "status")}
+    nodes = [each["name"] for each in session.call(api.node.status())]
+    disks, resources = _disks_by_node(request.disks, nodes), session.call(api.resource.status())
+    used = {each["port"] for each in session.call(api.mirror.status())}
     port = next(each for each in itertools.count(FIRST_PORT) if each not in used)
     question = {"mirror_id": request.mirror_id, "network": request.network, "file_system": request.file_system}
     found = check_disks(session, disks, port=port, **question)
@@ -110,7 +105,7 @@ def changes_for(session: Session, request: MirrorRequest, *, group: str, name: s
     if sizes[0] < sizes[1] * SIZE_TOLERANCE:
         session.note(f"The disks differ in size, so only {format_size(sizes[0])} of {format_size(sizes[1])} are used.")
     replicas, replica = (
-        _unused(f"{group} Mirror", session.call("Group", "status")),
+        _unused(f"{group} Mirror", session.call(api.group.status())),
         _unused(f"{name} Replica", resources),
     )
     of_replica = [
@@ -122,16 +117,16 @@ def changes_for(session: Session, request: MirrorRequest, *, group: str, name: s
     ]
     of_disk = [assigned("Of", replica), assigned("MountPoint", mount), assigned("FileSystem", request.file_system)]
     changes: list[Change] = [
-        ("Group", "create", replicas, None),
-        ("Group", "set_properties", replicas, [assigned("GroupType", "parallel")], []),
-        ("Resource", "create", replica, MIRROR_REPLICA, replicas, False, [], of_replica),
+        api.group.create(replicas, None),
+        api.group.set_properties(replicas, [assigned("GroupType", "parallel")], []),
+        api.resource.create(replica, MIRROR_REPLICA, replicas, False, [], of_replica),
         # After a failure of the local disk, a restart on the same node would only delay the failover.
-        ("Resource", "create", name, MIRRORED_DISK, group, False, [assigned("RestartThreshold", 0)], of_disk),
+        api.resource.create(name, MIRRORED_DISK, group, False, [assigned("RestartThreshold", 0)], of_disk),
     ]
     for resource in (replica, name):
-        changes.append(("Resource", "set_all_owners", resource, True))
-        changes += [("Resource", "remove_owner", resource, each) for each in nodes if each not in disks]
-    return [*changes, ("Group", "online", replicas, None)]
+        changes.append(api.resource.set_all_owners(resource, True))
+        changes += [api.resource.remove_owner(resource, each) for each in nodes if each not in disks]
+    return [*changes, api.group.online(replicas, None)]
 
 
 def in_place_of_disk(session: Session, changes: Sequence[Change], values: Mapping[str, str]) -> list[Change]:
@@ -140,8 +135,9 @@ def in_place_of_disk(session: Session, changes: Sequence[Change], values: Mappin
         return list(changes)
     result: list[Change] = []
     for change in changes:
-        private = {each["name"]: each["text"] for each in change[-1]} if change[:2] == ("Resource", "create") else {}
-        if not private or change[3] != PHYSICAL_DISK or private.get("Disk") != values["mirror"]:
+        given = change.argument("private") if change.is_a(api.resource.create) else []
+        private = {each.name: each.text for each in given}
+        if not private or change.argument("type") != PHYSICAL_DISK or private.get("Disk") != values["mirror"]:
             result.append(change)
             continue
         request = MirrorRequest(
@@ -149,8 +145,11 @@ def in_place_of_disk(session: Session, changes: Sequence[Change], values: Mappin
             network=values.get("mirror_network", ""),
             file_system=private.get("FileSystem") or "ext4",
         )
-        result += changes_for(session, request, group=change[4], name=change[2], mount=private.get("MountPoint", ""))
-        rest = [each for each in change[-1] if each["name"] not in ("Disk", "MountPoint", "FileSystem")]
-        result += [("Resource", "set_private", change[2], rest, [])] if rest else []
-        result += [("Resource", "set_properties", change[2], change[-2], [])] if change[-2] else []
+        name, common = change.argument("name"), change.argument("common")
+        result += changes_for(
+            session, request, group=change.argument("group"), name=name, mount=private.get("MountPoint", "")
+        )
+        rest = [each for each in given if each.name not in ("Disk", "MountPoint", "FileSystem")]
+        result += [api.resource.set_private(name, rest, [])] if rest else []
+        result += [api.resource.set_properties(name, common, [])] if common else []
     return result

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc import api
 from cluster_cli import render
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Column, Screen, Table
@@ -21,11 +22,11 @@ def run(invocation: Invocation, session: Session, name: str) -> Screen:
     if action.name == "adddependency":
         session.refuse_unconfirmed_risks()
         session.change(
-            "Group", "add_dependency", name, action.argument, invocation.has("local"), invocation.has("soft")
+            api.group.add_dependency(name, action.argument or "", invocation.has("local"), invocation.has("soft"))
         )
     elif action.name == "removedependency":
-        session.change("Group", "remove_dependency", name, action.argument)
-    found = session.call("Group", "dependencies", name)
+        session.change(api.group.remove_dependency(name, action.argument or ""))
+    found = session.call(api.group.dependencies(name))
     title = f"Listing dependencies for resource group '{name}':"
     return Screen(text=render.titled(title, _TABLE.lines(rows(found))), data=found)
 

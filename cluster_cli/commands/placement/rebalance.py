@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from clussvc import api
 from cluster_cli.commands import common, configuration, moving
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
@@ -18,7 +19,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
     """Run the command."""
     session.require_level_2_release()
     limit_s = common.wait_timeout(invocation, WAIT_S)
-    plan = session.call("Group", "rebalance_plan")
+    plan = session.call(api.group.rebalance_plan())
     if not plan["moves"]:
         return Screen(text="No move would improve the placement.", data={**plan, "changed": False})
     if plan["more"]:
@@ -28,7 +29,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
     dependents = moving.online_dependents(session, [*targets])
     session.refuse_unconfirmed_risks()
     session.progress("Rebalancing...\n")
-    session.change("Group", "rebalance", targets)
+    session.change(api.group.rebalance(targets))
     if session.whatif:
         preview = configuration.what_if(session)
         text = "\n".join(["Planned moves:", *lines, "", preview.text])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.model.aliases import display_name
 from clussvc.model.user_input import units
 from cluster_cli.render import Screen
@@ -28,7 +29,7 @@ def list_types(call: Call, pattern: str | None, all_: bool) -> Screen:
 @argument("type", TYPE)
 def show_type(call: Call, type: str) -> Screen:
     """Show a resource type with its private properties."""
-    (info,) = call.session.call("ResourceType", "types", type)
+    (info,) = call.session.call(api.resource_type.types(type))
     name = display_name(info["name"])
     facts = [
         ("Type", name),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from cluster_cli.grammar.syntax import Assignment
+from clussvc.api.arguments import Assigned
 from cluster_cli.render import Screen
 from cluster_cli.verbs import listing, properties
 from cluster_cli.verbs.call import Call, joined
@@ -43,7 +43,7 @@ fence.add_command(show, "status")
 @option("--agent", Word("agent"), "The fence agent, such as fence_ipmilan.", required=True)
 @properties.SECRET_FILE
 def create(
-    call: Call, device: str, settings: Sequence[Assignment], node: str, agent: str, secret_files: Sequence[str]
+    call: Call, device: str, settings: Sequence[Assigned], node: str, agent: str, secret_files: Sequence[str]
 ) -> Screen:
     """Create a fence device.
 

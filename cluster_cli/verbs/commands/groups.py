@@ -8,8 +8,9 @@ from typing import Final
 
 import click
 
+from clussvc.api.arguments import Assigned
 from clussvc.model.user_input import units
-from cluster_cli.grammar.syntax import Assignment, Option
+from cluster_cli.grammar.syntax import Option
 from cluster_cli.render import Screen, printable
 from cluster_cli.verbs import listing, properties, terminal
 from cluster_cli.verbs.call import Call, joined
@@ -66,7 +67,7 @@ group.add_command(show, "status")
 def create(
     call: Call,
     group: str,
-    settings: Sequence[Assignment],
+    settings: Sequence[Assigned],
     template: str | None,
     node: str | None,
     secret_files: Sequence[str],

@@ -11,6 +11,7 @@ from typing import Final
 
 import click
 
+from clussvc import api
 from cluster_cli.render import Screen
 from cluster_cli.verbs import listing, properties, tables
 from cluster_cli.verbs.call import Call, joined
@@ -36,8 +37,8 @@ def show(call: Call, node: str) -> Screen:
     """Show a node with its interfaces and groups."""
     (one,) = call.run("node", node).data
     interfaces = call.run("netinterface", node=node).data
-    groups = call.session.call("Group", "status", None, node)
-    capacity = call.session.call("Node", "capacity", node) if call.session.has_impact else []
+    groups = call.session.call(api.group.status(None, node))
+    capacity = call.session.call(api.node.capacity(node)) if call.session.has_impact else []
     facts = [
         ("Node", one["name"]),
         ("State", one["state"]),
@@ -83,7 +84,7 @@ def drain(call: Call, node: str) -> Screen:
     Without --wait or --timeout, it returns while the groups are still moving.
     """
     call.watch("node drain", node)
-    owned = call.session.call("Group", "status", None, node)
+    owned = call.session.call(api.group.status(None, node))
     had = {each["name"] for each in owned if each["wanted"] and not each["instances"]}
     screen = call.run("node", node, pause=True, drain=True)
     if call.dry_run or call.session.json or not had:
@@ -91,7 +92,7 @@ def drain(call: Call, node: str) -> Screen:
     if not call.waits:
         call.session.note("The drain continues in the background. Repeat the command with --wait to wait for it.")
         return screen
-    groups = [each for each in call.session.call("Group", "status") if each["name"] in had]
+    groups = [each for each in call.session.call(api.group.status()) if each["name"] in had]
     return replace(screen, text=f"{screen.text}\n\n{call.table('group', groups)}")
 
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from cluster_cli.grammar.syntax import Assignment
+from clussvc.api.arguments import Assigned
 from cluster_cli.render import Screen
 from cluster_cli.verbs import properties, terminal
 from cluster_cli.verbs.call import Call
@@ -28,7 +28,7 @@ def show(call: Call) -> Screen:
 @notification.change("set")
 @argument("settings", SETTING, required=False, many=True)
 @properties.SECRET_FILE
-def set_(call: Call, settings: Sequence[Assignment], secret_files: Sequence[str]) -> Screen:
+def set_(call: Call, settings: Sequence[Assigned], secret_files: Sequence[str]) -> Screen:
     """Set notification settings, such as Mail=ops@example.com.
 
     The prefix Notify of their names can be left out.

@@ -8,6 +8,7 @@ from typing import Final
 
 import click
 
+from clussvc import api
 from clussvc.model.user_input import units
 from cluster_cli.render import Screen
 from cluster_cli.verbs.call import Call
@@ -81,7 +82,7 @@ def set_witness_credential(call: Call, file: str) -> Screen:
 @quorum.change("unset-witness")
 def unset_witness(call: Call) -> Screen:
     """Remove the witness."""
-    before = call.session.call("Cluster", "quorum")
+    before = call.session.call(api.cluster.quorum())
     voters = len(before["voters"])
     fencing_takes_over = bool(before.get("fencing_tie_breaker")) and voters + len(before["without_vote"]) == 2
     if before["witness"] and voters % 2 == 0 and not fencing_takes_over:

@@ -7,8 +7,9 @@ from typing import Final
 
 import click
 
+from clussvc import api
+from clussvc.api.arguments import Assigned
 from clussvc.model.aliases import display_name
-from cluster_cli.grammar.syntax import Assignment
 from cluster_cli.render import Screen
 from cluster_cli.verbs import listing, properties, tables
 from cluster_cli.verbs.call import Call, joined
@@ -52,8 +53,8 @@ def list_(
 def show(call: Call, resource: str) -> Screen:
     """Show a resource with its dependencies, owners and settings."""
     (one,) = call.run("resource", resource).data
-    providers = [each["name"] for each in call.session.call("Resource", "dependencies", resource)]
-    owners = call.session.call("Resource", "owners", resource)
+    providers = [each["name"] for each in call.session.call(api.resource.dependencies(resource))]
+    owners = call.session.call(api.resource.owners(resource))
     private = [row for row in properties.Properties(call, "resource", resource).rows() if row["private"]]
     lines = tables.facts(
         [
@@ -84,7 +85,7 @@ resource.add_command(show, "status")
 @option("--type", TYPE, "Its type; see 'cluster type list --all'.", "type_", required=True)
 @properties.SECRET_FILE
 def create(
-    call: Call, resource: str, settings: Sequence[Assignment], group: str, type_: str, secret_files: Sequence[str]
+    call: Call, resource: str, settings: Sequence[Assigned], group: str, type_: str, secret_files: Sequence[str]
 ) -> Screen:
     """Create a resource, which stays offline."""
     values = properties.of_new_object("resource", settings, lambda: properties.quantities_of_type(call, type_))

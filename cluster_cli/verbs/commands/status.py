@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import sys
 import time
-from typing import Any, Final
+from typing import Final
 
 import click
 
+from clussvc import api
+from clussvc.api import requests
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import overview, terminal
@@ -40,7 +42,7 @@ def _of_cluster(call: Call, *, full: bool) -> Screen:
     size = terminal.size(sys.stdout) if fits_screen else None
     notes = call.session.client.notes
     notes_of_connection = len(notes)
-    found = health(call, "Insight", FULL_LINES_MAX if size is None else 2 * size[1])
+    found = health(call, api.insight.health(FULL_LINES_MAX if size is None else 2 * size[1]))
     # The answers' notes on lost quorum and maintenance mode repeat problems, and would push the head off the screen.
     del notes[notes_of_connection:]
     return Screen(text="\n".join(overview.overview(found, call.paint, size)), data=found)
@@ -48,20 +50,20 @@ def _of_cluster(call: Call, *, full: bool) -> Screen:
 
 def of_group(call: Call, name: str) -> Screen:
     """Show one group with its resources and problems."""
-    found = health(call, "Group", name)
-    owners = call.session.call("Group", "owners", name)
+    found = health(call, api.group.health(name))
+    owners = call.session.call(api.group.owners(name))
     shown = dict(found)
     if replicas := found.get("replica_group"):
-        shown["replication"] = overview.replication_of(call.session.call("Group", "health", replicas))
+        shown["replication"] = overview.replication_of(call.session.call(api.group.health(replicas)))
     lines = overview.group_details(shown, owners, found.get("at_ms") or time.time_ns() // 1_000_000, call.paint)
     return Screen(text="\n".join(lines), data={**found, "preferred_owners": owners})
 
 
-def health(call: Call, object_: str, *args: Any) -> Any:
+def health(call: Call, query: requests.Query[requests.R]) -> requests.R:
     """Query the health. Raises CommandFailed if the node's release does not report it."""
-    if call.session.call("Cluster", "version").get("level_max", 0) < 2:
+    if call.session.call(api.cluster.version()).get("level_max", 0) < 2:
         message = "The answering node runs an earlier release, which does not report health"
         raise CommandFailed(
             50, f"{message}; use 'cluster group list --all' and 'cluster node list --all'.", "not-supported"
         )
-    return call.session.client.call(object_, "health", *args)
+    return call.session.client.send(query)

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.handlers.registry import HANDLERS, make_handlers
 from clussvc.admin.roles import Caller, Role, caller_by_certificate, caller_by_uid, find_role, operators_gid
@@ -37,9 +38,7 @@ def exposed() -> list[tuple[str, str]]:
 def test_every_exposed_method_declares_a_role() -> None:
     """A method without a role would be open to everyone."""
     assert len(exposed()) > 50
-    assert [] == [
-        each for each in exposed() if not isinstance(getattr(getattr(HANDLERS[each[0]], each[1]), "_role", None), Role)
-    ]
+    assert set(exposed()) == {(each.object, each.method) for each in api.declarations()}
 
 
 def test_client_and_server_agree_on_the_object_names() -> None:
@@ -58,7 +57,7 @@ def test_a_caller_without_a_role_gets_nothing(name: str, method: str) -> None:
 
 @pytest.mark.parametrize(("name", "method"), exposed())
 def test_each_method_is_refused_to_the_next_lower_role(name: str, method: str) -> None:
-    needed: Role = getattr(HANDLERS[name], method)._role
+    needed: Role = api.find(name, method).role
     if needed is Role.READ_ONLY:
         return
     handlers = make_handlers(FakeAccess(), Caller(who="olga", role=Role(needed - 1)))
@@ -70,7 +69,7 @@ def test_each_method_is_refused_to_the_next_lower_role(name: str, method: str) -
 
 
 def test_operators_move_and_pause_but_do_not_configure() -> None:
-    of_operators = {each for each in exposed() if getattr(HANDLERS[each[0]], each[1])._role is Role.OPERATOR}
+    of_operators = {each for each in exposed() if api.find(*each).role is Role.OPERATOR}
 
     assert of_operators == {
         ("Cluster", "change_many"),  # Each change in the batch also needs its own role.

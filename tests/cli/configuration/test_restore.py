@@ -6,6 +6,7 @@ import shlex
 
 import pytest
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
 from clussvc.setup.backup import KEYS, Backup, pack_backup
@@ -178,7 +179,7 @@ def test_a_failure_after_the_first_step_reports_the_completed_steps(cluster, mon
 
     def with_a_rival(session, *args):
         if cluster.group("G0"):
-            change(session, "Group", "delete", "G0")
+            change(session, api.group.delete("G0"))
         change(session, *args)
 
     monkeypatch.setattr(Session, "change", with_a_rival)

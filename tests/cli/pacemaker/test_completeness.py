@@ -10,6 +10,7 @@ import pytest
 from benchmarks.peers.placement.__main__ import CONFIGURATIONS
 from benchmarks.peers.placement.ours import Cluster
 from benchmarks.peers.placement.scheduler import parse
+from clussvc import api
 from cluster_cli.pacemaker import translate
 from cluster_cli.pacemaker.irrelevant import IRRELEVANT
 from tests.cli.pacemaker.cibs import (
@@ -57,7 +58,7 @@ INJECTIONS = {
 def test_the_samples_import_and_start(number):
     plan = translate(SAMPLES[number])
     cluster = Cluster.with_nodes(plan.nodes)
-    cluster.change([*plan.changes(), *(("Group", "online", each.name) for each in plan.groups)])
+    cluster.change([*plan.changes(), *(api.group.online(each.name) for each in plan.groups)])
     cluster.set_nodes(None, {node: {"pingd": "1"} for node in plan.nodes})
 
     assert len(plan.resources) == len(cluster.settle())

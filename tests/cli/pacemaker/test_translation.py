@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from benchmarks.peers.placement.ours import Cluster
+from clussvc import api
 from clussvc.admin.server import AdminServer
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.pacemaker import translate
@@ -373,7 +374,7 @@ def test_nodes_are_matched_with_those_of_the_cluster():
     text = with_node(cib(agent("a")), 2, values("instance_attributes", standby="on"))
     plan = translate(text, ["node1", "node2", "voter"])
     assert ["voter"] == plan.groups[0].banned
-    assert ("Node", "pause", "NODE2") in plan.changes()
+    assert api.node.pause("NODE2") in plan.changes()
     assert ["node NODE3"] == [each.partition(":")[0] for each in plan.untranslated]
 
 

@@ -34,4 +34,4 @@ def test_the_names_that_use_the_keytab_are_unpublished(keytab, disk, is_unpublis
 
     leave(SimpleNamespace(has=lambda option: option == "keepaccount"), session, server)
 
-    assert ["Name"] * is_unpublished == [each[2] for each in changes]
+    assert ["Name"] * is_unpublished == [each.argument("name") for each in changes]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.reports import bad_argument
 from cluster_cli.session import Session
@@ -16,21 +17,21 @@ class EarlierNode:
         self.notes: list[str] = []
         self.made: list[tuple[Any, ...]] = []
 
-    def change(self, *args: Any, request: str, **kwargs: Any) -> None:
-        if kwargs:
+    def send(self, request, *, request_id=None, reason=""):
+        if request_id is None:
+            raise AttributeError(request.method)
+        if reason:
             # This is the wording of the ``inspect`` module.
-            raise CommandRefused(
-                bad_argument(f"Group.create: got an unexpected keyword argument {next(iter(kwargs))!r}.")
-            )
-        self.made.append(args)
+            raise CommandRefused(bad_argument("Group.create: got an unexpected keyword argument 'reason'."))
+        self.made.append(request)
 
 
 def test_the_reason_is_dropped_for_an_earlier_release() -> None:
     """The change is still made, with a note that the reason was not recorded."""
     node = EarlierNode()
     session = Session(reason="CHG-17", _client=node)  # type: ignore[arg-type]
-    session.change("Group", "create", "A")
-    session.change("Group", "create", "B")
+    session.change(api.group.create("A"))
+    session.change(api.group.create("B"))
 
-    assert node.made == [("Group", "create", "A"), ("Group", "create", "B")]
+    assert node.made == [api.group.create("A"), api.group.create("B")]
     assert ["does not record reasons" in each for each in session.notes] == [True]

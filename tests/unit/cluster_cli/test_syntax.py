@@ -8,9 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from clussvc.api.arguments import Assigned
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.grammar.spec import Argument
-from cluster_cli.grammar.syntax import FORMATS, Assignment, Invocation, SyntaxProblem, parse, split_list, usage
+from cluster_cli.grammar.syntax import FORMATS, Invocation, SyntaxProblem, parse, split_list, usage
 
 
 def understood(line: str) -> Invocation:
@@ -169,7 +170,7 @@ def test_property_lists_are_parsed(
     invocation = parse(["res", "R", "/priv", *words])
 
     found = invocation.action.assignments
-    assert tuple(Assignment(name=n, text=t, parts=p, format=f) for n, t, p, f in expected) == found
+    assert tuple(Assigned(name=n, text=t, parts=p, format=f) for n, t, p, f in expected) == found
 
 
 def test_a_property_can_be_attached_with_a_colon() -> None:

@@ -9,11 +9,11 @@ from cluster_cli.session import CommandFailed
 def changes_of(template, **values):
     changes = templates.find(template).resources_for("G", values)
     created = {
-        each[2]: {one["name"]: one["text"] for one in each[-1]}
+        each.argument("name"): {one.name: one.text for one in each.argument("private")}
         for each in changes
         if each[:2] == ("Resource", "create")
     }
-    return created, {each[2]: each[3] for each in changes if each[1] == "set_alternatives"}
+    return created, dict(each.args for each in changes if each.method == "set_alternatives")
 
 
 @pytest.mark.parametrize(

@@ -46,8 +46,8 @@ def test_shipped_templates_use_existing_types_and_properties(name):
 def made(values):
     """Return the names of the created resources, and their dependencies."""
     changes = templates.find("mine").resources_for("G", values)
-    return [args[0] for object_, method, *args in changes if method == "create"], [
-        tuple(args) for object_, method, *args in changes if method == "add_dependency"
+    return [args[0] for object_, method, args, _ in changes if method == "create"], [
+        tuple(args) for object_, method, args, _ in changes if method == "add_dependency"
     ]
 
 

@@ -1,0 +1,55 @@
+"""The administration API: every request with its arguments, result and role, declared once.
+
+There is one module for each Pyro5 object. Front ends and operations build requests with them::
+
+    rows = client.send(api.group.status("WEB"))
+    client.send(api.group.move("WEB", "NODE2"))
+
+A module is imported when it is first used, because imports take most of a command's run time.
+"""
+
+from __future__ import annotations
+
+import importlib
+from typing import TYPE_CHECKING
+
+from clussvc.api.requests import DECLARED, MODULES, Declaration
+
+if TYPE_CHECKING:
+    from clussvc.api import cluster as cluster
+    from clussvc.api import configuration as configuration
+    from clussvc.api import event_stream as event_stream
+    from clussvc.api import fence as fence
+    from clussvc.api import file_server as file_server
+    from clussvc.api import group as group
+    from clussvc.api import insight as insight
+    from clussvc.api import mirror as mirror
+    from clussvc.api import net_interface as net_interface
+    from clussvc.api import network as network
+    from clussvc.api import nlb as nlb
+    from clussvc.api import node as node
+    from clussvc.api import postgresql as postgresql
+    from clussvc.api import resource as resource
+    from clussvc.api import resource_type as resource_type
+    from clussvc.api import upkeep as upkeep
+else:
+
+    def __getattr__(name: str) -> object:
+        if name not in MODULES.values():
+            raise AttributeError(name)
+        return importlib.import_module(f"{__name__}.{name}")
+
+
+def find(object_: str, method: str) -> Declaration | None:
+    """Return the declaration with these names."""
+    if object_ not in MODULES:
+        return None
+    importlib.import_module(f"{__name__}.{MODULES[object_]}")
+    return DECLARED[object_].get(method)
+
+
+def declarations() -> list[Declaration]:
+    """Return all declarations, in the order of the reference."""
+    for module in MODULES.values():
+        importlib.import_module(f"{__name__}.{module}")
+    return [declaration for object_ in MODULES for declaration in DECLARED[object_].values()]

@@ -1,0 +1,26 @@
+"""The API object EventStream: the event history."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.model.records import EVERYTHING, Selection
+
+OBJECT: Final = ApiObject("EventStream")
+
+
+@OBJECT.query()
+def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> Plain:
+    """Return the events after ``cursor``, oldest first, waiting up to ``wait_ms`` (at most 30 s) if there are none.
+
+    Pass the answer's ``cursor`` to the next call. ``only`` is a :class:`~clussvc.model.records.Selection`. Events
+    that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more.
+    """
+
+
+@OBJECT.query()
+def newest(limit: int, only: Selection = EVERYTHING) -> Plain:
+    """Return the newest events, oldest first, and the cursor to continue from. ``undoes`` of an event is the change
+    that it undid, and ``undone_by`` is the event that has undone its change; both are 0 if there is none.
+    """

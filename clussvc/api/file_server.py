@@ -1,0 +1,28 @@
+"""The API object FileServer. File Servers in Active Directory, for the ``cluster file-server`` commands."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.roles import Role
+
+OBJECT: Final = ApiObject("FileServer")
+
+
+@OBJECT.query()
+def describe(name: str | None = None) -> list[Plain]:
+    """Return all File Servers, or the one with this name or in this group, with their disks and names."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def start_job(server: str, node: str, job_id: str, name: str, arguments: str, values: str = "{}") -> Plain:
+    """Start a job on a node, once for each ``job_id``. ``values`` are properties that are not stored yet.
+
+    ``arguments`` and ``values`` are JSON objects, and are not recorded. The jobs are internal to the commands.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def job(node: str, job_id: str) -> Plain:
+    """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``."""

@@ -1,0 +1,152 @@
+"""The API object Group. Resource groups."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.roles import Role
+
+OBJECT: Final = ApiObject("Group")
+
+
+@OBJECT.query()
+def status(name: str | None = None, node: str | None = None) -> list[Plain]:
+    """Return one group or all, limited to those that ``node`` owns if it is given. Instances are nested."""
+
+
+@OBJECT.query()
+def health(name: str) -> Plain:
+    """Return the group's desired state, observed state and health, with its ``resources`` and ``problems``."""
+
+
+@OBJECT.query()
+def instance(name: str, node: str) -> str:
+    """Return the name of a parallel group's instance on the node."""
+
+
+@OBJECT.query()
+def properties(name: str | None = None) -> list[Plain]:
+    """Return the common properties of one group or of all."""
+
+
+@OBJECT.query()
+def private(name: str | None = None) -> list[Plain]:
+    """Return the private properties of one group or of all."""
+
+
+@OBJECT.query()
+def owners(name: str) -> list[str]:
+    """Return the preferred owners, most preferred first."""
+
+
+@OBJECT.query()
+def explain(name: str) -> Any:
+    """Explain why the group is on its node, and which other nodes could run it."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def create(name: str, on: str | None = None) -> None:
+    """Create an empty group."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def delete(name: str) -> None:
+    """Delete an empty group."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def rename(name: str, new_name: str) -> None:
+    """Rename the group."""
+
+
+@OBJECT.change(Role.OPERATOR, risky=True)
+def move(name: str, to: str | None = None) -> None:
+    """Move the group (switchover) to the node ``to``, or to the best available node."""
+
+
+@OBJECT.change(Role.OPERATOR)
+def online(name: str, to: str | None = None) -> None:
+    """Bring all resources of the group online. For a parallel group, ``to`` selects one instance."""
+
+
+@OBJECT.change(Role.OPERATOR, risky=True)
+def offline(name: str) -> None:
+    """Take all resources of the group offline."""
+
+
+@OBJECT.change(Role.OPERATOR, risky=True)
+def restart(name: str) -> None:
+    """Stop the group's resources and start them again on the same node. Needs functional level 2."""
+
+
+@OBJECT.query()
+def restart_steps(name: str) -> Any:
+    """Return the running instances of a parallel group in the order of a rolling restart, or none."""
+
+
+@OBJECT.change(Role.OPERATOR)
+def clear_failures(name: str) -> None:
+    """Reset the fail counts, and retry resources that exceeded their limits. Needs functional level 1."""
+
+
+@OBJECT.query()
+def dependencies(name: str) -> Plain:
+    """Return the group's direct ``providers`` and ``dependents``, each with its state and the ``kind``."""
+
+
+@OBJECT.query()
+def firm_dependents(names: list[str]) -> list[Plain]:
+    """Return the groups and instances that cannot run without one of these groups, directly or indirectly."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+def add_dependency(name: str, provider: str, local: bool = False, soft: bool = False) -> None:
+    """Make the group depend on another group. Needs functional level 2."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def remove_dependency(name: str, provider: str) -> None:
+    """Remove the group's dependencies of all kinds on another group."""
+
+
+@OBJECT.query()
+def rebalance_plan() -> Plain:
+    """Return the ``moves`` that would improve the placement, each with ``group``, ``source``, ``target`` and
+    ``because``. ``more`` counts those that do not fit into one change. Needs functional level 2.
+    """
+
+
+@OBJECT.change(Role.OPERATOR, risky=True)
+def rebalance(targets: dict[str, str]) -> None:
+    """Make the moves of :meth:`rebalance_plan`. ``targets`` has the target node by group. Refused with
+    ``plan-changed`` if that is no longer the plan.
+    """
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_owners(name: str, nodes: list[str]) -> None:
+    """Set the preferred owners."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_properties(
+    name: str,
+    assigned: list[Assigned],
+    reset: list[str],
+    expected: list[Assigned] | None = None,
+    expected_default: list[str] | None = None,
+) -> None:
+    """Set common properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_private(
+    name: str,
+    assigned: list[Assigned],
+    reset: list[str],
+    expected: list[Assigned] | None = None,
+    expected_absent: list[str] | None = None,
+) -> None:
+    """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match."""

@@ -1,0 +1,95 @@
+"""The API object Insight. Explanations and troubleshooting."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.roles import Role
+
+OBJECT: Final = ApiObject("Insight")
+
+
+@OBJECT.query()
+def health(lines_max: int = 200, matching: str = "") -> Plain:
+    """Return the health of the cluster, its nodes and the groups whose names contain ``matching``, with the
+    ``problems``, worst first. No other node is queried, so this also works without quorum.
+    """
+
+
+@OBJECT.query()
+def explain(name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Plain:
+    """Explain a group, resource, node or network, or without a name the cluster, as titled lists (``parts``).
+
+    ``about`` is ``outage``, ``changes``, ``refusals``, or empty for the state. ``at_ms`` selects an earlier time.
+    With ``node``, explain why the group is not on that node. Without ``kind``, ``notes`` name the other
+    objects with that name, if there are any.
+    """
+
+
+@OBJECT.query()
+def shutdown_check(name: str) -> Plain:
+    """Return whether a node is ``safe`` to shut down now. The first of the ``sentences`` is the verdict."""
+
+
+@OBJECT.query(Role.OPERATOR)
+def adoption(groups: list[str] | None = None) -> Plain:
+    """Probe these offline groups, or all. Return the ``groups`` whose services already run, with their ``nodes``,
+    and the ``problems`` that prevent ``cluster /adopt``.
+    """
+
+
+@OBJECT.query()
+def missing_agents(agents: list[str]) -> Plain:
+    """Return for each node that answers which of these OCF agents it lacks."""
+
+
+@OBJECT.query()
+def validate(groups: list[str] | None = None) -> list[Any]:
+    """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
+    owner can run them.
+
+    Nothing is moved or changed. For an administrator, fence devices are also tested and the networks measured.
+    """
+
+
+@OBJECT.query()
+def diagnose(since_ms: int = 0) -> list[Any]:
+    """Search the event history and all service logs for known failure patterns; by default those of the
+    last week.
+    """
+
+
+@OBJECT.query()
+def outages(since_ms: int = 0) -> list[Any]:
+    """Return the downtimes of the cluster, its nodes and its groups since then, with their causes."""
+
+
+@OBJECT.query()
+def availability(since_ms: int = 0, until_ms: int = 0, group: str = "") -> Plain:
+    """Return the availability and downtime of one group or of all ``groups``, by default in the last 30 days.
+
+    ``notes`` say which part of the period the event history does not cover.
+    """
+
+
+@OBJECT.query()
+def dependencies(group: str | None = None) -> list[Plain]:
+    """Return the resources of one group or of all, each with the resources it ``needs`` and the ``disks`` it
+    claims.
+    """
+
+
+@OBJECT.query(Role.OPERATOR)
+def log(node: str, since_ms: int, until_ms: int, skip: int = 0) -> Plain:
+    """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def without_secrets(text: str) -> str:
+    """Redact this cluster's passwords and keys in the text, and anything that looks like one."""
+
+
+@OBJECT.query()
+def console_link() -> Plain:
+    """Create a one-time ``link`` with which the caller can sign in to this node's web console."""

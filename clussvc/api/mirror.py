@@ -1,0 +1,30 @@
+"""The API object Mirror. Mirrored disks, for the ``cluster mirror`` commands."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.roles import Role
+
+OBJECT: Final = ApiObject("Mirror")
+
+
+@OBJECT.query()
+def status(name: str | None = None) -> list[Plain]:
+    """Return all mirrored disks, or those with this name or in this group, each with its two ``nodes``."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def check_disk(
+    node: str,
+    disk: str,
+    mirror_id: str = "",
+    needed_bytes: int = 0,
+    network: str = "",
+    port: int = 0,
+    file_system: str = "",
+) -> Plain:
+    """Return the ``problems`` that keep a disk out of a mirror, its ``size_bytes``, whether it ``has_data`` of
+    the mirror, and the node's ``address`` in ``network``. Nothing is changed.
+    """

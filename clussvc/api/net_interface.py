@@ -1,0 +1,36 @@
+"""The API object NetInterface. The network interfaces of the nodes."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.roles import Role
+
+OBJECT: Final = ApiObject("NetInterface")
+
+
+@OBJECT.query()
+def status(node: str | None = None, network: str | None = None) -> list[Plain]:
+    """Return the interfaces of one node, of one network, or all, ordered by node."""
+
+
+@OBJECT.query()
+def properties(node: str | None = None, network: str | None = None) -> list[Plain]:
+    """Return the common properties of the selected interfaces."""
+
+
+@OBJECT.query()
+def private(node: str | None = None, network: str | None = None) -> list[Plain]:
+    """Return the private properties of the selected interfaces."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_properties(node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]) -> None:
+    """Set the Description of one interface."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_private(node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]) -> None:
+    """Set private properties of one interface."""

@@ -1,0 +1,161 @@
+"""Requests as values, and the decorators that declare them.
+
+A declaration is a function without a body. Its signature is the request's arguments and result, and its docstring is
+the reference. Calling it sends nothing, but returns a :class:`Query` or a :class:`Change`. mypy checks that call, and
+the handler (:mod:`clussvc.admin.handlers.base`), against the same signature.
+"""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Callable, Mapping
+from dataclasses import fields, is_dataclass
+from typing import Any, Final, Generic, NamedTuple, ParamSpec, TypeVar
+
+from clussvc.api.roles import Role
+
+P = ParamSpec("P")
+R = TypeVar("R")
+R_co = TypeVar("R_co", covariant=True)
+
+MODULES: Final = {
+    "Cluster": "cluster",
+    "Node": "node",
+    "Group": "group",
+    "Resource": "resource",
+    "ResourceType": "resource_type",
+    "Fence": "fence",
+    "Network": "network",
+    "NetInterface": "net_interface",
+    "Configuration": "configuration",
+    "EventStream": "event_stream",
+    "Insight": "insight",
+    "Upkeep": "upkeep",
+    "Nlb": "nlb",
+    "PostgreSQL": "postgresql",
+    "Mirror": "mirror",
+    "FileServer": "file_server",
+}
+"""The module of each object."""
+
+Plain = dict[str, Any]
+"""A JSON object whose keys are not declared."""
+
+
+class Query(NamedTuple, Generic[R_co]):
+    """A request that has a result and does not change the configuration."""
+
+    object: str
+    method: str
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+
+
+class Change(NamedTuple):
+    """A request that changes the configuration. This is also the wire format of one change in a batch."""
+
+    object: str
+    method: str
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+
+    def is_a(self, *declarations: Declaration) -> bool:
+        """Return whether the change was made from one of these declarations."""
+        return any((each.object, each.method) == (self.object, self.method) for each in declarations)
+
+    def argument(self, name: str) -> Any:
+        """Return the value of an argument, or None if it was left out."""
+        position = declaration_of(self).parameters.index(name)
+        return self.args[position] if position < len(self.args) else self.kwargs.get(name)
+
+    def replacing(self, name: str, value: Any) -> Change:
+        """Return the change with another value for one argument."""
+        position = declaration_of(self).parameters.index(name)
+        if position < len(self.args):
+            return self._replace(args=(*self.args[:position], value, *self.args[position + 1 :]))
+        return self._replace(kwargs={**self.kwargs, name: value})
+
+
+class Declaration:
+    """What is known about one kind of request."""
+
+    def __init__(self, object_: str, function: Callable[..., Any], role: Role, *, risky: bool = False) -> None:
+        self.object, self.method = object_, function.__name__
+        self.function = function
+        self.role = role
+        """The lowest role that may make the request."""
+        self.risky = risky
+        """The change can cause an outage, so front ends query its impact first."""
+        DECLARED.setdefault(object_, {})[self.method] = self
+
+    @property
+    def name(self) -> str:
+        """The name that clients know, such as ``Group.move``. Stored request ids contain a digest of it."""
+        return f"{self.object}.{self.method}"
+
+    @property
+    def parameters(self) -> tuple[str, ...]:
+        """The names of the arguments, in order."""
+        code = self.function.__code__
+        return code.co_varnames[: code.co_argcount]
+
+    def without_defaults(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> tuple[tuple[Any, ...], Plain]:
+        """Leave out the last arguments if they have their defaults. A node of an earlier release may lack them."""
+        defaults = dict(zip(reversed(self.parameters), reversed(self.function.__defaults__ or ()), strict=False))
+
+        def is_default(name: str, value: object) -> bool:
+            return name in defaults and defaults[name] == value
+
+        while args and is_default(self.parameters[len(args) - 1], args[-1]):
+            args = args[:-1]
+        return args, {name: value for name, value in kwargs.items() if not is_default(name, value)}
+
+
+class QueryType(Declaration, Generic[P, R]):
+    """The declaration of a query."""
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Query[R]:
+        return Query(self.object, self.method, args, kwargs)
+
+
+class ChangeType(Declaration, Generic[P]):
+    """The declaration of a change."""
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Change:
+        return Change(self.object, self.method, args, kwargs)
+
+
+DECLARED: Final[dict[str, dict[str, Declaration]]] = {}
+"""The declarations of the modules that have been imported, by object and method."""
+
+
+def declaration_of(request: Query[Any] | Change) -> Declaration:
+    """Return the declaration of a request."""
+    importlib.import_module(f"{__package__}.{MODULES[request.object]}")
+    return DECLARED[request.object][request.method]
+
+
+class ApiObject:
+    """A Pyro5 object, whose methods are declared with :meth:`query` and :meth:`change`."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def query(self, role: Role = Role.READ_ONLY) -> Callable[[Callable[P, R]], QueryType[P, R]]:
+        """Declare a request that does not change the configuration."""
+        return lambda function: QueryType(self.name, function, role)
+
+    def change(self, role: Role, *, risky: bool = False) -> Callable[[Callable[P, None]], ChangeType[P]]:
+        """Declare a change. On the wire, a request id precedes its arguments."""
+        return lambda function: ChangeType(self.name, function, role, risky=risky)
+
+
+def plain(value: Any) -> Any:
+    """Convert arguments to JSON types."""
+    if isinstance(value, (list, tuple)):
+        return [plain(item) for item in value]
+    if isinstance(value, Mapping):
+        return {key: plain(item) for key, item in value.items()}
+    if is_dataclass(value):
+        return {field.name: plain(getattr(value, field.name)) for field in fields(value)}
+    return value

@@ -1,0 +1,168 @@
+"""The API object Resource. Resources."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.roles import Role
+
+OBJECT: Final = ApiObject("Resource")
+
+
+@OBJECT.query()
+def status(name: str | None = None, node: str | None = None) -> list[Plain]:
+    """Return one resource or all, limited to those that ``node`` runs if it is given. The instances of a resource
+    in a parallel group are nested in it.
+    """
+
+
+@OBJECT.query()
+def instance(name: str, node: str) -> str:
+    """Return the name of the resource's instance on the node, for a resource of a parallel group."""
+
+
+@OBJECT.query()
+def properties(name: str | None = None) -> list[Plain]:
+    """Return the common properties of one resource or of all."""
+
+
+@OBJECT.query()
+def private(name: str | None = None) -> list[Plain]:
+    """Return the private properties of one resource or of all."""
+
+
+@OBJECT.query()
+def dependencies(name: str) -> list[Plain]:
+    """Return the resource's direct dependencies."""
+
+
+@OBJECT.query()
+def owners(name: str) -> list[str]:
+    """Return the possible owners."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def create(
+    name: str,
+    type: str,
+    group: str,
+    separate_monitor: bool = False,
+    common: list[Assigned] | None = None,
+    private: list[Assigned] | None = None,
+) -> None:
+    """Create a resource, which starts offline."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+def delete(name: str) -> None:
+    """Delete the resource."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def rename(name: str, new_name: str) -> None:
+    """Rename the resource."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def move(name: str, group: str) -> None:
+    """Move the resource to another group."""
+
+
+@OBJECT.change(Role.OPERATOR)
+def online(name: str) -> None:
+    """Bring the resource and its dependencies online."""
+
+
+@OBJECT.change(Role.OPERATOR, risky=True)
+def offline(name: str) -> None:
+    """Take the resource and its dependents offline."""
+
+
+@OBJECT.change(Role.OPERATOR, risky=True)
+def restart(name: str) -> None:
+    """Stop the resource and its dependents, and start them again on the same node. Needs functional level 2."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def enable(name: str) -> None:
+    """Allow a disabled resource to start again. It stays offline until then. Needs functional level 2."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR, risky=True)
+def disable(name: str) -> None:
+    """Stop the resource and its dependents, and skip them when the group starts. Needs functional level 2."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def fail(name: str) -> None:
+    """Mark the resource as failed."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def force_leader(name: str, node: str) -> None:
+    """Force the promotion of the replica on a node, although it may lack commits."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def add_dependency(name: str, provider: str) -> None:
+    """Make the resource depend on ``provider``."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_alternatives(name: str, expression: str) -> None:
+    """Set which dependencies suffice, as in ``[A] or [B]``. Without an "or", all are required."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def remove_dependency(name: str, provider: str) -> None:
+    """Remove the dependency on ``provider``."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def add_owner(name: str, node: str) -> None:
+    """Add a possible owner."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_all_owners(name: str, listed: bool = False) -> None:
+    """Make all nodes possible owners, including future ones unless ``listed`` is set. Needs functional level 2."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def remove_owner(name: str, node: str) -> None:
+    """Remove a possible owner."""
+
+
+@OBJECT.query()
+def checkpoints(name: str, secret: bool = False) -> list[Plain]:
+    """Return the checkpointed files and directories, or with ``secret`` the encrypted ones."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def add_checkpoints(name: str, paths: list[str], secret: bool = False) -> None:
+    """Add checkpoints: files and directories that follow the resource. ``secret`` ones are encrypted."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def remove_checkpoints(name: str, paths: list[str], secret: bool = False) -> None:
+    """Remove checkpoints. The files on the nodes are kept."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_properties(name: str, assigned: list[Assigned], reset: list[str]) -> None:
+    """Set common properties."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def set_private(
+    name: str,
+    assigned: list[Assigned],
+    reset: list[str],
+    expected: list[Assigned] | None = None,
+    expected_absent: list[str] | None = None,
+) -> None:
+    """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match. An online
+    resource may reload them; otherwise they take effect at its next start.
+    """

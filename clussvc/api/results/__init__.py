@@ -1,0 +1,1 @@
+"""The results of queries. Clients import them only for type checking, so they cost a command no time."""

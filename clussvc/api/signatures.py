@@ -1,0 +1,25 @@
+"""The declared types of requests at run time, for validating arguments and for generating schemas."""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import pkgutil
+from typing import Any, get_type_hints
+
+from clussvc.api import results
+from clussvc.api.requests import Declaration
+
+
+@functools.cache
+def type_hints(declaration: Declaration) -> dict[str, Any]:
+    """Return the type of each argument, and that of the result as ``return``."""
+    return get_type_hints(declaration.function, localns=_result_types())
+
+
+@functools.cache
+def _result_types() -> dict[str, Any]:
+    names: dict[str, Any] = {}
+    for module in pkgutil.iter_modules(results.__path__, f"{results.__name__}."):
+        names |= vars(importlib.import_module(module.name))
+    return names

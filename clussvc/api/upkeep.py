@@ -1,0 +1,97 @@
+"""The API object Upkeep. Maintenance operations."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.roles import Role
+
+OBJECT: Final = ApiObject("Upkeep")
+
+
+@OBJECT.change(Role.OPERATOR)
+def hold(kind: str, name: str, seconds: int) -> None:
+    """Put a ``group``, a ``node`` or the ``cluster`` into maintenance mode for ``seconds``; 0 ends it.
+
+    For a group with a primary, it also covers the replicas.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def certificates() -> list[Plain]:
+    """Return the recorded certificates. An empty ``key`` stands for all other certificates with that name.
+    ``expires_ms`` is 0 if it is not known, and ``expired`` goes by this node's clock.
+    """
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def revoke(name: str, key: str = "") -> None:
+    """Revoke one certificate with that name, or all existing ones. This also affects open connections."""
+
+
+@OBJECT.query()
+def outcome(request: str) -> Plain:
+    """Return whether the request id is ``known`` among the recent changes, and its ``refusal`` if it was
+    refused.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def backup(offset: int = 0) -> Plain:
+    """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
+    one.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def test_notification() -> Plain:
+    """Send a test message from this ``node`` through all configured ``channels``. Each has its ``setting``, whether
+    the message was ``delivered``, and the ``error``. The call can take 30 s.
+    """
+
+
+@OBJECT.query()
+def update() -> Plain:
+    """Return the running and the installed release of the ``nodes``, and the next ``steps`` of a rolling
+    upgrade.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def restart(name: str, process: str = "") -> Plain:
+    """Return a node's service ``process``. If it is the given one, restart it in place, which needs a lease
+    of 6 s.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def rotate_keys(dry: bool = False, why: str = "") -> Plain:
+    """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates
+    stay valid.
+    """
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def sign_in(address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0) -> Plain:
+    """Console process only: open a ``session`` for a link, a certificate, or a password that it has checked."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def sign_in_refused(address: str, account: str | None = None) -> None:
+    """Console process only: record a refused password, or a refused link if there is no account."""
+
+
+@OBJECT.query()
+def sign_out() -> None:
+    """End the caller's console session."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def sessions() -> Plain:
+    """Return the console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def end_sessions(which: str, why: str = "") -> Plain:
+    """End the console session with this id, or all sessions and links of this user, and return them."""
