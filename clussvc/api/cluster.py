@@ -115,17 +115,17 @@ def change_many(changes: list[Change]) -> None:
     """Make all changes in one log entry, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
 def make_join_token(node_name: str, valid_s: int) -> str:
     """Create a one-time join token for a new node. Only its hash is stored."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
 def make_admin_certificate(name: str, role: str) -> Plain:
     """Issue a client certificate with a role, and return it with the nodes' administration addresses."""
 
 
-@OBJECT.query()
+@OBJECT.query(nature="credential")
 def renew_certificate() -> Plain:
     """Issue a renewed certificate to the caller, with the same key and role."""
 
@@ -178,7 +178,7 @@ def fingerprint() -> Plain:
     """
 
 
-@OBJECT.query()
+@OBJECT.query(nature="action")
 def measure_timing() -> Plain:
     """Return the worst heartbeat and service delays since the last call, and the timing profiles that tolerate
     them. Call it once to start measuring, and again for the result.

@@ -63,6 +63,6 @@ def set_private(name: str, assigned: list[Assigned], reset: list[str]) -> None:
     """Set agent parameters, which must be listed in the agent's metadata."""
 
 
-@OBJECT.query(Role.OPERATOR)
+@OBJECT.query(Role.OPERATOR, nature="action")
 def test(name: str) -> Plain:
     """Check that the device answers this node and knows the machine. Nothing is powered off."""

@@ -15,7 +15,7 @@ def describe(name: str | None = None) -> list[Plain]:
     """Return all File Servers, or the one with this name or in this group, with their disks and names."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def start_job(server: str, node: str, job_id: str, name: str, arguments: str, values: str = "{}") -> Plain:
     """Start a job on a node, once for each ``job_id``. ``values`` are properties that are not stored yet.
 
@@ -23,6 +23,6 @@ def start_job(server: str, node: str, job_id: str, name: str, arguments: str, va
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def job(node: str, job_id: str) -> Plain:
     """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``."""

@@ -32,7 +32,7 @@ def shutdown_check(name: str) -> Plain:
     """Return whether a node is ``safe`` to shut down now. The first of the ``sentences`` is the verdict."""
 
 
-@OBJECT.query(Role.OPERATOR)
+@OBJECT.query(Role.OPERATOR, nature="action")
 def adoption(groups: list[str] | None = None) -> Plain:
     """Probe these offline groups, or all. Return the ``groups`` whose services already run, with their ``nodes``,
     and the ``problems`` that prevent ``cluster /adopt``.
@@ -44,7 +44,7 @@ def missing_agents(agents: list[str]) -> Plain:
     """Return for each node that answers which of these OCF agents it lacks."""
 
 
-@OBJECT.query()
+@OBJECT.query(nature="action")
 def validate(groups: list[str] | None = None) -> list[Any]:
     """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
     owner can run them.
@@ -85,11 +85,11 @@ def log(node: str, since_ms: int, until_ms: int, skip: int = 0) -> Plain:
     """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def without_secrets(text: str) -> str:
     """Redact this cluster's passwords and keys in the text, and anything that looks like one."""
 
 
-@OBJECT.query()
+@OBJECT.query(nature="credential")
 def console_link() -> Plain:
     """Create a one-time ``link`` with which the caller can sign in to this node's web console."""

@@ -15,7 +15,7 @@ def describe(group: str) -> Plain:
     """Return the groups, resources and nodes of the database whose primary or replicas are in this group."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def start_job(group: str, node: str, job_id: str, name: str, arguments: str, other: str = "") -> Plain:
     """Start a job on a node, once for each ``job_id``. ``arguments`` is a JSON object.
 
@@ -24,6 +24,6 @@ def start_job(group: str, node: str, job_id: str, name: str, arguments: str, oth
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def job(node: str, job_id: str) -> Plain:
     """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``."""

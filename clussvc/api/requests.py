@@ -10,7 +10,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
-from typing import Any, Final, Generic, NamedTuple, ParamSpec, TypeVar
+from typing import Any, Final, Generic, Literal, NamedTuple, ParamSpec, TypeVar
 
 from clussvc.api.roles import Role
 
@@ -40,6 +40,15 @@ MODULES: Final = {
 
 Plain = dict[str, Any]
 """A JSON object whose keys are not declared."""
+
+Nature = Literal["read", "action", "credential", "console"]
+"""What a request does, which decides how the HTTP API serves it.
+
+- ``read`` only reads, so it may be sent with GET.
+- ``action`` has a side effect, or handles secrets that must not be in a URL or a cache.
+- ``credential`` is an action whose result gives access to the cluster. It is refused to API tokens.
+- ``console`` is only for the console process, and is not served.
+"""
 
 
 class Query(NamedTuple, Generic[R_co]):
@@ -79,6 +88,8 @@ class Change(NamedTuple):
 class Declaration:
     """What is known about one kind of request."""
 
+    nature: Nature = "action"
+
     def __init__(self, object_: str, function: Callable[..., Any], role: Role, *, risky: bool = False) -> None:
         self.object, self.method = object_, function.__name__
         self.function = function
@@ -114,6 +125,10 @@ class Declaration:
 class QueryType(Declaration, Generic[P, R]):
     """The declaration of a query."""
 
+    def __init__(self, object_: str, function: Callable[P, R], role: Role, nature: Nature) -> None:
+        super().__init__(object_, function, role)
+        self.nature = nature
+
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Query[R]:
         return Query(self.object, self.method, args, kwargs)
 
@@ -141,9 +156,11 @@ class ApiObject:
     def __init__(self, name: str) -> None:
         self.name = name
 
-    def query(self, role: Role = Role.READ_ONLY) -> Callable[[Callable[P, R]], QueryType[P, R]]:
+    def query(
+        self, role: Role = Role.READ_ONLY, *, nature: Nature = "read"
+    ) -> Callable[[Callable[P, R]], QueryType[P, R]]:
         """Declare a request that does not change the configuration."""
-        return lambda function: QueryType(self.name, function, role)
+        return lambda function: QueryType(self.name, function, role, nature)
 
     def change(self, role: Role, *, risky: bool = False) -> Callable[[Callable[P, None]], ChangeType[P]]:
         """Declare a change. On the wire, a request id precedes its arguments."""

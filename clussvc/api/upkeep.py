@@ -37,14 +37,14 @@ def outcome(request: str) -> Plain:
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
 def backup(offset: int = 0) -> Plain:
     """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
     one.
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def test_notification() -> Plain:
     """Send a test message from this ``node`` through all configured ``channels``. Each has its ``setting``, whether
     the message was ``delivered``, and the ``error``. The call can take 30 s.
@@ -58,31 +58,31 @@ def update() -> Plain:
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def restart(name: str, process: str = "") -> Plain:
     """Return a node's service ``process``. If it is the given one, restart it in place, which needs a lease
     of 6 s.
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def rotate_keys(dry: bool = False, why: str = "") -> Plain:
     """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates
     stay valid.
     """
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="console")
 def sign_in(address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0) -> Plain:
     """Console process only: open a ``session`` for a link, a certificate, or a password that it has checked."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="console")
 def sign_in_refused(address: str, account: str | None = None) -> None:
     """Console process only: record a refused password, or a refused link if there is no account."""
 
 
-@OBJECT.query()
+@OBJECT.query(nature="console")
 def sign_out() -> None:
     """End the caller's console session."""
 
@@ -92,6 +92,6 @@ def sessions() -> Plain:
     """Return the console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
 
 
-@OBJECT.query(Role.ADMINISTRATOR)
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
 def end_sessions(which: str, why: str = "") -> Plain:
     """End the console session with this id, or all sessions and links of this user, and return them."""
