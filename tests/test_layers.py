@@ -44,8 +44,9 @@ MAY_IMPORT = {
     "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
     "groups": {"membership", "quorum", "resources", "global_update", "constraints"},
     "core": {"membership", "quorum", "resources", "global_update", "groups"},
-    "health": {"membership", "resources", "global_update", "groups", "nlb", "constraints"},
+    "health": {"membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
     "insight": {"membership", "resources", "global_update", "groups", "health", "constraints"},
+    "api": {"groups", "health", "insight"},  # Their dataclasses declare some results.
     # Adapters.
     "resources.monitor": {"resources.types", "resources.sdk"},  # The monitor calls the entry points of types.
     "resources.types": {"resources.sdk", "nlb.nic", "nlb.host.control_socket"},

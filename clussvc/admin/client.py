@@ -25,7 +25,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Any, cast, overload
+from typing import TYPE_CHECKING, Any, cast, overload
 
 from clussvc.admin import chunking
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
@@ -35,6 +35,9 @@ from clussvc.api.requests import plain as plain_request
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report, Severity, outcome_unknown
 from clussvc.model.user_input.text import read_text
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import EventRow
 
 CONNECT_TIMEOUT_S = 5.0
 CALL_TIMEOUT_S = 60.0
@@ -422,7 +425,7 @@ class ClusterClient:
 
     def events(
         self, cursor: int, *, limit: int = 100, wait_ms: int = 0, only: Mapping[str, Any] | None = None
-    ) -> tuple[list[dict[str, Any]], int]:
+    ) -> tuple[list[EventRow], int]:
         """Return the events after the cursor, and the next cursor. ``only`` has fields of
         ``model.records.Selection``.
         """
@@ -433,7 +436,7 @@ class ClusterClient:
 
     def follow(
         self, cursor: int, *, wait_ms: int = 20_000, only: Mapping[str, Any] | None = None
-    ) -> Iterator[dict[str, Any]]:
+    ) -> Iterator[EventRow]:
         """Yield the events after the cursor as they occur, indefinitely."""
         while True:
             events, cursor = self.events(cursor, wait_ms=wait_ms, only=only)

@@ -5,9 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import Plain
 from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
 from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
 from clussvc.membership.fencing import level_name
@@ -17,6 +16,9 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
 from clussvc.ports import AgentParameters, ClusterAccess
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import FenceDeviceRow
 
 MANUAL_TIMEOUT_MS: Final = 40_000
 """Timeout per device while a client waits for the answer. The client gives up after 60 s."""
@@ -36,7 +38,7 @@ NOT_FENCE_AGENTS: Final = ("fence_heuristics_ping",)
 """Programs of the fence-agents package that, by their own description, do not fence."""
 
 
-def device_of(config: Config, device: FenceDevice) -> Plain:
+def device_of(config: Config, device: FenceDevice) -> FenceDeviceRow:
     """Describe a fence device."""
     return {
         "name": device.name,

@@ -12,11 +12,9 @@ from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid, ready_target
-from clussvc.api.requests import Plain
-from clussvc.codec import to_plain
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess
-from clussvc.groups.impact.values import Caution
+from clussvc.groups.impact.values import Caution, Impact
 from clussvc.groups.planning.drain import drain
 from clussvc.groups.reporting.status import is_unused_default_group
 from clussvc.groups.reporting.what_if import (
@@ -44,8 +42,8 @@ def consequences(
     *,
     of_document: bool = False,
     drained: Sequence[Node] = (),
-) -> Plain:
-    """Return ``what_if`` and ``impact`` of valid updates. ``drained`` are the nodes that they drain."""
+) -> tuple[WhatIf, Impact]:
+    """Return the simulation and the impact of valid updates. ``drained`` are the nodes that they drain."""
     hypothesis = Changed(updates=tuple(updates), unreachable=_unreachable(access, before, updates))
     compared = Comparison.of(before, project(before, hypothesis, now_ms=time.time_ns() // 1_000_000))
     if not compared.projection.what_if.holds:
@@ -66,7 +64,7 @@ def consequences(
         # The group only follows a node that is drained, stopped or resumed. A move that was asked for is shown.
         what_if = _without_group(hidden, what_if)
         impact = replace(impact, moves=tuple(one for one in impact.moves if one.group != hidden))
-    return {"what_if": to_plain(what_if), "impact": to_plain(impact)}
+    return what_if, impact
 
 
 def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypothesis, now_ms: int) -> WhatIf:

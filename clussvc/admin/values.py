@@ -18,7 +18,7 @@ from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Reso
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import PropertyDef, as_number, find_property, kind_of
 from clussvc.model.reports import Report
-from clussvc.model.resources.resource_type import DWORD_MAX, PropertyInfo, TypeDeclaration
+from clussvc.model.resources.resource_type import DWORD_MAX, TypeDeclaration
 from clussvc.model.security.access_lists import SECURITY, edited
 from clussvc.model.security.secrets import MASK, looks_secret, with_secrets_kept
 from clussvc.model.settings import parse_profile
@@ -111,7 +111,7 @@ def private_changes(
         declared = info.property_named(name) if info else None
         try:
             one = _in_stored_form(replace(one, name=name), info, changes.get(name, present.get(name)))
-            one = _as_declared(one, declared, of_cluster=of_cluster)
+            one = _as_declared(one, info, of_cluster=of_cluster)
         except ValueError as error:
             return reports.bad_property(owner, name, str(error))
         kind = declared.kind if declared else _undeclared_kind(one, present.get(name), typed=info is not None)
@@ -131,13 +131,13 @@ def private_changes(
     return changes
 
 
-def _as_declared(one: Assigned, declared: PropertyInfo | None, *, of_cluster: bool) -> Assigned:
+def _as_declared(one: Assigned, info: TypeDeclaration | None, *, of_cluster: bool) -> Assigned:
     """Convert the durations, sizes and flags among the private properties. Raises ValueError."""
-    if declared is None:
+    if info is None or (declared := info.property_named(one.name)) is None:
         return _in_stored_unit(one, units.SETTINGS.get(one.name.casefold(), units.PLAIN)) if of_cluster else one
     if declared.kind == "D" and declared.maximum == 1:
         return _as_flag(one, FLAGS)
-    return _in_stored_unit(one, units.declared(declared.name, declared.kind, declared.doc))
+    return _in_stored_unit(one, units.Quantity(info.unit_of(declared)))
 
 
 def _in_stored_form(one: Assigned, info: TypeDeclaration | None, stored: PropertyValue | None) -> Assigned:

@@ -2,22 +2,39 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Change, Plain
+from clussvc.api.requests import ApiObject, Change
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.cluster import (
+        ClusterPage,
+        ClusterRow,
+        ClusterStatus,
+        Fingerprint,
+        ProgressReport,
+        QuorumStatus,
+        Simulation,
+        Stops,
+        TimingReport,
+        Tolerance,
+        Version,
+    )
+    from clussvc.api.results.objects import PropertyRow
+    from clussvc.api.results.upkeep import IssuedCertificate, RenewedCertificate
 
 OBJECT: Final = ApiObject("Cluster")
 
 
 @OBJECT.query()
-def status() -> Plain:
+def status() -> ClusterStatus:
     """Return the name, quorum and membership as this node sees them."""
 
 
 @OBJECT.query()
-def version() -> Plain:
+def version() -> Version:
     """Return the release of this node and the functional level."""
 
 
@@ -29,7 +46,7 @@ def upgrade() -> None:
 
 
 @OBJECT.query()
-def progress(operation: str, names: list[str] | None = None, wait_ms: int = 0) -> Plain:
+def progress(operation: str, names: list[str] | None = None, wait_ms: int = 0) -> ProgressReport:
     """Return the progress of an operation on these groups, resources or nodes: ``done``, ``pending`` or ``failed``,
     with the reason. :mod:`clussvc.groups.progress` lists the operations. The call waits up to ``wait_ms`` (at most
     30 s) for an answer that is ``final``.
@@ -37,24 +54,24 @@ def progress(operation: str, names: list[str] | None = None, wait_ms: int = 0) -
 
 
 @OBJECT.query()
-def stops() -> Plain:
+def stops() -> Stops:
     """Return the latest ``kills`` during planned stops, and the ``deleted`` resources that are still stopping."""
 
 
 @OBJECT.query()
-def quorum() -> Plain:
+def quorum() -> QuorumStatus:
     """Return the quorum and the voters. For each node, ``seen_by`` has the reason why it cannot use the quorum disk
     or witness: empty if it can, None if unknown.
     """
 
 
 @OBJECT.query()
-def properties() -> list[Plain]:
+def properties() -> list[PropertyRow]:
     """Return the common properties."""
 
 
 @OBJECT.query()
-def private() -> list[Plain]:
+def private() -> list[PropertyRow]:
     """Return the private properties."""
 
 
@@ -121,29 +138,29 @@ def make_join_token(node_name: str, valid_s: int) -> str:
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential")
-def make_admin_certificate(name: str, role: str) -> Plain:
+def make_admin_certificate(name: str, role: str) -> IssuedCertificate:
     """Issue a client certificate with a role, and return it with the nodes' administration addresses."""
 
 
 @OBJECT.query(nature="credential")
-def renew_certificate() -> Plain:
+def renew_certificate() -> RenewedCertificate:
     """Issue a renewed certificate to the caller, with the same key and role."""
 
 
 @OBJECT.query()
-def what_if(kind: str, event: str, name: str, to: str | None = None) -> Any:
+def what_if(kind: str, event: str, name: str, to: str | None = None) -> Simulation:
     """Simulate an event with the real planner, without changing anything. The arguments are those of ``cluster
     simulate``.
     """
 
 
 @OBJECT.query()
-def any_node_may_fail() -> Any:
+def any_node_may_fail() -> Tolerance:
     """Return whether the cluster tolerates the failure of any one node (N+1), and if not, why."""
 
 
 @OBJECT.query()
-def any_may_fail(kind: str, check_now: bool = True) -> Any:
+def any_may_fail(kind: str, check_now: bool = True) -> Tolerance:
     """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``.
 
     A caller that polls should turn off ``check_now``, so that the nodes' last readiness reports are used.
@@ -151,7 +168,7 @@ def any_may_fail(kind: str, check_now: bool = True) -> Any:
 
 
 @OBJECT.query()
-def next_page(index: int, holds_quorum: bool, matching: str = "") -> Plain:
+def next_page(index: int, holds_quorum: bool, matching: str = "") -> ClusterPage:
     """Return the overview as soon as ``index`` or ``holds_quorum`` changes, or after a few seconds.
 
     It lists the groups whose names contain ``matching``, and omits the failure tolerance, which can be slow.
@@ -159,19 +176,19 @@ def next_page(index: int, holds_quorum: bool, matching: str = "") -> Plain:
 
 
 @OBJECT.query()
-def next_status(index: int, holds_quorum: bool) -> Plain:
+def next_status(index: int, holds_quorum: bool) -> ClusterRow:
     """Return the cluster's status as soon as ``index`` or ``holds_quorum`` changes, or after a few seconds."""
 
 
 @OBJECT.query()
-def overview(lines: int = 200, unless: int = -1) -> Plain:
+def overview(lines: int = 200, unless: int = -1) -> ClusterPage:
     """Return the overview: the answering node and its quorum, the owner of each group, and whether any one node can
     fail. ``page`` is None while the log index equals ``unless`` and the node is a member, for cheap polling.
     """
 
 
 @OBJECT.query()
-def fingerprint() -> Plain:
+def fingerprint() -> Fingerprint:
     """Return this node's applied log index and a hash of the whole configuration.
 
     Idle nodes at the same index must have the same hash. While changes arrive, the hash may be of a later index.
@@ -179,12 +196,12 @@ def fingerprint() -> Plain:
 
 
 @OBJECT.query(nature="action")
-def measure_timing() -> Plain:
+def measure_timing() -> TimingReport:
     """Return the worst heartbeat and service delays since the last call, and the timing profiles that tolerate
     them. Call it once to start measuring, and again for the result.
     """
 
 
 @OBJECT.query()
-def statistics() -> Plain:
+def statistics() -> dict[str, int | str]:
     """Return the counters of the adapters."""

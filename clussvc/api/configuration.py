@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import ApiObject, Change, Plain
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import Difference, Preview
 
 OBJECT: Final = ApiObject("Configuration")
 
@@ -24,12 +27,14 @@ def schema() -> Plain:
 
 
 @OBJECT.query()
-def suppose(changes: list[Change]) -> Plain:
+def suppose(changes: list[Change]) -> Preview:
     """Preview changes (in the format of ``Cluster.change_many``) and their ``impact``, without making them."""
 
 
 @OBJECT.query()
-def compare(document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False) -> Plain:
+def compare(
+    document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
+) -> Difference:
     """Return what :meth:`apply` would change, and the ``digest`` to pass to it. ``steps`` is how often it must be
     called, because one log entry holds a limited number of changes. With ``cursor``, pass an empty document: the
     target is the configuration at that event. With ``brief``, only ``changed``, ``digest`` and ``steps`` are
@@ -43,7 +48,7 @@ def apply(document: dict[str, Any], digest: str, prune: bool = False, cursor: in
 
 
 @OBJECT.query()
-def compare_undo(cursor: int, resume: bool = False) -> Plain:
+def compare_undo(cursor: int, resume: bool = False) -> Difference:
     """Like :meth:`compare`, for :meth:`undo`. ``undone`` has the messages of the change's events. With ``resume``,
     the first steps of the undo have been made, and only ``changed``, ``digest`` and ``steps`` are computed.
     """

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.model.records import EVERYTHING, Selection
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import Events, PolledEvents
 
 OBJECT: Final = ApiObject("EventStream")
 
 
 @OBJECT.query()
-def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> Plain:
+def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> PolledEvents:
     """Return the events after ``cursor``, oldest first, waiting up to ``wait_ms`` (at most 30 s) if there are none.
 
     Pass the answer's ``cursor`` to the next call. ``only`` is a :class:`~clussvc.model.records.Selection`. Events
@@ -20,7 +23,7 @@ def poll(cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) ->
 
 
 @OBJECT.query()
-def newest(limit: int, only: Selection = EVERYTHING) -> Plain:
+def newest(limit: int, only: Selection = EVERYTHING) -> Events:
     """Return the newest events, oldest first, and the cursor to continue from. ``undoes`` of an event is the change
     that it undid, and ``undone_by`` is the event that has undone its change; both are 0 if there is none.
     """

@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import FenceAgent, FenceDeviceRow, FenceTest, PropertyRow
 
 OBJECT: Final = ApiObject("Fence")
 
 
 @OBJECT.query()
-def status(name: str | None = None) -> list[Plain]:
+def status(name: str | None = None) -> list[FenceDeviceRow]:
     """Return one device or all, in the order in which they are tried."""
 
 
 @OBJECT.query()
-def properties(name: str | None = None) -> list[Plain]:
+def properties(name: str | None = None) -> list[PropertyRow]:
     """Return the common properties of one device or of all."""
 
 
 @OBJECT.query()
-def private(name: str | None = None) -> list[Plain]:
+def private(name: str | None = None) -> list[PropertyRow]:
     """Return the agent parameters, with secrets masked."""
 
 
@@ -37,7 +40,7 @@ def agents() -> list[str]:
 
 
 @OBJECT.query(Role.ADMINISTRATOR)
-def agent(name: str) -> Plain:
+def agent(name: str) -> FenceAgent:
     """Return the ``description`` and the ``parameters`` of an installed agent, from its metadata."""
 
 
@@ -64,5 +67,5 @@ def set_private(name: str, assigned: list[Assigned], reset: list[str]) -> None:
 
 
 @OBJECT.query(Role.OPERATOR, nature="action")
-def test(name: str) -> Plain:
+def test(name: str) -> FenceTest:
     """Check that the device answers this node and knows the machine. Nothing is powered off."""

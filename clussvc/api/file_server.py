@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Plain
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import FileServerRow
 
 OBJECT: Final = ApiObject("FileServer")
 
 
 @OBJECT.query()
-def describe(name: str | None = None) -> list[Plain]:
+def describe(name: str | None = None) -> list[FileServerRow]:
     """Return all File Servers, or the one with this name or in this group, with their disks and names."""
 
 

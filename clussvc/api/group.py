@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import GroupDependencies, GroupLocation, GroupReport
+    from clussvc.api.results.objects import GroupRow, Placement, PropertyRow, RebalancePlan, RestartStepRow
 
 OBJECT: Final = ApiObject("Group")
 
 
 @OBJECT.query()
-def status(name: str | None = None, node: str | None = None) -> list[Plain]:
+def status(name: str | None = None, node: str | None = None) -> list[GroupRow]:
     """Return one group or all, limited to those that ``node`` owns if it is given. Instances are nested."""
 
 
 @OBJECT.query()
-def health(name: str) -> Plain:
+def health(name: str) -> GroupReport:
     """Return the group's desired state, observed state and health, with its ``resources`` and ``problems``."""
 
 
@@ -27,12 +31,12 @@ def instance(name: str, node: str) -> str:
 
 
 @OBJECT.query()
-def properties(name: str | None = None) -> list[Plain]:
+def properties(name: str | None = None) -> list[PropertyRow]:
     """Return the common properties of one group or of all."""
 
 
 @OBJECT.query()
-def private(name: str | None = None) -> list[Plain]:
+def private(name: str | None = None) -> list[PropertyRow]:
     """Return the private properties of one group or of all."""
 
 
@@ -42,7 +46,7 @@ def owners(name: str) -> list[str]:
 
 
 @OBJECT.query()
-def explain(name: str) -> Any:
+def explain(name: str) -> Placement:
     """Explain why the group is on its node, and which other nodes could run it."""
 
 
@@ -82,7 +86,7 @@ def restart(name: str) -> None:
 
 
 @OBJECT.query()
-def restart_steps(name: str) -> Any:
+def restart_steps(name: str) -> list[RestartStepRow]:
     """Return the running instances of a parallel group in the order of a rolling restart, or none."""
 
 
@@ -92,12 +96,12 @@ def clear_failures(name: str) -> None:
 
 
 @OBJECT.query()
-def dependencies(name: str) -> Plain:
+def dependencies(name: str) -> GroupDependencies:
     """Return the group's direct ``providers`` and ``dependents``, each with its state and the ``kind``."""
 
 
 @OBJECT.query()
-def firm_dependents(names: list[str]) -> list[Plain]:
+def firm_dependents(names: list[str]) -> list[GroupLocation]:
     """Return the groups and instances that cannot run without one of these groups, directly or indirectly."""
 
 
@@ -112,7 +116,7 @@ def remove_dependency(name: str, provider: str) -> None:
 
 
 @OBJECT.query()
-def rebalance_plan() -> Plain:
+def rebalance_plan() -> RebalancePlan:
     """Return the ``moves`` that would improve the placement, each with ``group``, ``source``, ``target`` and
     ``because``. ``more`` counts those that do not fit into one change. Needs functional level 2.
     """

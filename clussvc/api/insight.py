@@ -2,23 +2,37 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import ClusterReport
+    from clussvc.api.results.history import (
+        AdoptionPlan,
+        AvailabilityReport,
+        Explained,
+        FindingRow,
+        LogPage,
+        Outages,
+        ResourceNeeds,
+        ShutdownCheck,
+    )
+    from clussvc.api.results.upkeep import ConsoleLink
 
 OBJECT: Final = ApiObject("Insight")
 
 
 @OBJECT.query()
-def health(lines_max: int = 200, matching: str = "") -> Plain:
+def health(lines_max: int = 200, matching: str = "") -> ClusterReport:
     """Return the health of the cluster, its nodes and the groups whose names contain ``matching``, with the
     ``problems``, worst first. No other node is queried, so this also works without quorum.
     """
 
 
 @OBJECT.query()
-def explain(name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Plain:
+def explain(name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Explained:
     """Explain a group, resource, node or network, or without a name the cluster, as titled lists (``parts``).
 
     ``about`` is ``outage``, ``changes``, ``refusals``, or empty for the state. ``at_ms`` selects an earlier time.
@@ -28,24 +42,24 @@ def explain(name: str = "", about: str = "", at_ms: int = 0, node: str = "", kin
 
 
 @OBJECT.query()
-def shutdown_check(name: str) -> Plain:
+def shutdown_check(name: str) -> ShutdownCheck:
     """Return whether a node is ``safe`` to shut down now. The first of the ``sentences`` is the verdict."""
 
 
 @OBJECT.query(Role.OPERATOR, nature="action")
-def adoption(groups: list[str] | None = None) -> Plain:
+def adoption(groups: list[str] | None = None) -> AdoptionPlan:
     """Probe these offline groups, or all. Return the ``groups`` whose services already run, with their ``nodes``,
     and the ``problems`` that prevent ``cluster /adopt``.
     """
 
 
 @OBJECT.query()
-def missing_agents(agents: list[str]) -> Plain:
+def missing_agents(agents: list[str]) -> dict[str, list[str]]:
     """Return for each node that answers which of these OCF agents it lacks."""
 
 
 @OBJECT.query(nature="action")
-def validate(groups: list[str] | None = None) -> list[Any]:
+def validate(groups: list[str] | None = None) -> list[FindingRow]:
     """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
     owner can run them.
 
@@ -54,19 +68,19 @@ def validate(groups: list[str] | None = None) -> list[Any]:
 
 
 @OBJECT.query()
-def diagnose(since_ms: int = 0) -> list[Any]:
+def diagnose(since_ms: int = 0) -> list[FindingRow]:
     """Search the event history and all service logs for known failure patterns; by default those of the
     last week.
     """
 
 
 @OBJECT.query()
-def outages(since_ms: int = 0) -> list[Any]:
+def outages(since_ms: int = 0) -> list[Outages]:
     """Return the downtimes of the cluster, its nodes and its groups since then, with their causes."""
 
 
 @OBJECT.query()
-def availability(since_ms: int = 0, until_ms: int = 0, group: str = "") -> Plain:
+def availability(since_ms: int = 0, until_ms: int = 0, group: str = "") -> AvailabilityReport:
     """Return the availability and downtime of one group or of all ``groups``, by default in the last 30 days.
 
     ``notes`` say which part of the period the event history does not cover.
@@ -74,14 +88,14 @@ def availability(since_ms: int = 0, until_ms: int = 0, group: str = "") -> Plain
 
 
 @OBJECT.query()
-def dependencies(group: str | None = None) -> list[Plain]:
+def dependencies(group: str | None = None) -> list[ResourceNeeds]:
     """Return the resources of one group or of all, each with the resources it ``needs`` and the ``disks`` it
     claims.
     """
 
 
 @OBJECT.query(Role.OPERATOR)
-def log(node: str, since_ms: int, until_ms: int, skip: int = 0) -> Plain:
+def log(node: str, since_ms: int, until_ms: int, skip: int = 0) -> LogPage:
     """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``."""
 
 
@@ -91,5 +105,5 @@ def without_secrets(text: str) -> str:
 
 
 @OBJECT.query(nature="credential")
-def console_link() -> Plain:
+def console_link() -> ConsoleLink:
     """Create a one-time ``link`` with which the caller can sign in to this node's web console."""

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import DiskCheck, MirrorRow
 
 OBJECT: Final = ApiObject("Mirror")
 
 
 @OBJECT.query()
-def status(name: str | None = None) -> list[Plain]:
+def status(name: str | None = None) -> list[MirrorRow]:
     """Return all mirrored disks, or those with this name or in this group, each with its two ``nodes``."""
 
 
@@ -24,7 +27,7 @@ def check_disk(
     network: str = "",
     port: int = 0,
     file_system: str = "",
-) -> Plain:
+) -> DiskCheck:
     """Return the ``problems`` that keep a disk out of a mirror, its ``size_bytes``, whether it ``has_data`` of
     the mirror, and the node's ``address`` in ``network``. Nothing is changed.
     """

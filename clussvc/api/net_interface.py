@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import InterfaceRow, PropertyRow
 
 OBJECT: Final = ApiObject("NetInterface")
 
 
 @OBJECT.query()
-def status(node: str | None = None, network: str | None = None) -> list[Plain]:
+def status(node: str | None = None, network: str | None = None) -> list[InterfaceRow]:
     """Return the interfaces of one node, of one network, or all, ordered by node."""
 
 
 @OBJECT.query()
-def properties(node: str | None = None, network: str | None = None) -> list[Plain]:
+def properties(node: str | None = None, network: str | None = None) -> list[PropertyRow]:
     """Return the common properties of the selected interfaces."""
 
 
 @OBJECT.query()
-def private(node: str | None = None, network: str | None = None) -> list[Plain]:
+def private(node: str | None = None, network: str | None = None) -> list[PropertyRow]:
     """Return the private properties of the selected interfaces."""
 
 

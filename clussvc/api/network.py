@@ -2,32 +2,35 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import InterfaceRow, NetworkRow, PropertyRow
 
 OBJECT: Final = ApiObject("Network")
 
 
 @OBJECT.query()
-def status(name: str | None = None) -> list[Plain]:
+def status(name: str | None = None) -> list[NetworkRow]:
     """Return one network or all, in the order of the nodes' addresses."""
 
 
 @OBJECT.query()
-def interfaces(name: str | None = None) -> list[Plain]:
+def interfaces(name: str | None = None) -> list[InterfaceRow]:
     """Return the interfaces on one network or on all."""
 
 
 @OBJECT.query()
-def properties(name: str | None = None) -> list[Plain]:
+def properties(name: str | None = None) -> list[PropertyRow]:
     """Return the common properties of one network or of all."""
 
 
 @OBJECT.query()
-def private(name: str | None = None) -> list[Plain]:
+def private(name: str | None = None) -> list[PropertyRow]:
     """Return the private properties of one network or of all."""
 
 

@@ -2,21 +2,38 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.nlb import (
+        FarmRow,
+        NlbCluster,
+        NlbConnections,
+        NlbDecision,
+        NlbDeletion,
+        NlbDiagnosis,
+        NlbDisplay,
+        NlbHistory,
+        NlbParameters,
+        NlbPortStatus,
+        NlbReload,
+        NlbStatus,
+        NlbVerdict,
+    )
 
 OBJECT: Final = ApiObject("Nlb")
 
 
 @OBJECT.query()
-def clusters(name: str | None = None) -> list[Plain]:
+def clusters(name: str | None = None) -> list[NlbCluster]:
     """Return the parameters, rules and hosts of one NLB cluster or of all."""
 
 
 @OBJECT.query()
-def judge(name: str, command: str, host: str, ports: str) -> list[Plain]:
+def judge(name: str, command: str, host: str, ports: str) -> list[NlbVerdict]:
     """Return the nlb.exe status code that a control command would give on each selected host."""
 
 
@@ -51,7 +68,7 @@ def remove_host(name: str, node: str) -> None:
 
 
 @OBJECT.query(Role.ADMINISTRATOR)
-def deletion(name: str, whole_group: bool = False) -> Plain:
+def deletion(name: str, whole_group: bool = False) -> NlbDeletion:
     """Return what ``delete`` would remove and leave, and the nodes that serve now."""
 
 
@@ -61,52 +78,52 @@ def delete(name: str, whole_group: bool = False) -> None:
 
 
 @OBJECT.query()
-def status(name: str) -> Plain:
+def status(name: str) -> NlbStatus:
     """Return the state of every host, as the local host sees it."""
 
 
 @OBJECT.query()
-def health(name: str | None = None) -> list[Plain]:
+def health(name: str | None = None) -> list[FarmRow]:
     """Return the health of one NLB cluster or of all, with the state and counters that each host reports."""
 
 
 @OBJECT.query()
-def port_status(name: str, ports: str) -> Plain:
+def port_status(name: str, ports: str) -> NlbPortStatus:
     """Return the selected rules with their state on every host. Packets are counted on this node only."""
 
 
 @OBJECT.query()
-def params(name: str) -> Plain:
+def params(name: str) -> NlbParameters:
     """Return the local host's parameters (under their nlb.exe names), rules and statistics."""
 
 
 @OBJECT.query()
-def display(name: str) -> Plain:
+def display(name: str) -> NlbDisplay:
     """Return the local host's parameters, rules, events, addresses, packet counts and state."""
 
 
 @OBJECT.query()
-def reload(name: str) -> Plain:
+def reload(name: str) -> NlbReload:
     """Return whether the local host is using the current parameters."""
 
 
 @OBJECT.query()
-def connections(name: str) -> Plain:
+def connections(name: str) -> NlbConnections:
     """Return the connections that the local host tracks."""
 
 
 @OBJECT.query()
-def history(name: str) -> Plain:
+def history(name: str) -> NlbHistory:
     """Return the local host's convergence history."""
 
 
 @OBJECT.query()
-def explain(name: str, protocol: str, client: str, server: str, flags: str = "") -> Plain:
+def explain(name: str, protocol: str, client: str, server: str, flags: str = "") -> NlbDecision:
     """Return which host accepts a packet with these addresses, and why."""
 
 
 @OBJECT.query()
-def diagnose(name: str) -> Plain:
+def diagnose(name: str) -> NlbDiagnosis:
     """Return the problems in the configuration and those that the hosts report, each with a remedy."""
 
 

@@ -2,32 +2,43 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import CapacityRow
+    from clussvc.api.results.objects import (
+        DrainPlan,
+        NodeAttribute,
+        NodeRow,
+        NodeSamples,
+        PropertyRow,
+        StuckGroup,
+    )
 
 OBJECT: Final = ApiObject("Node")
 
 
 @OBJECT.query()
-def status(name: str | None = None) -> list[Plain]:
+def status(name: str | None = None) -> list[NodeRow]:
     """Return one node or all, ordered by id."""
 
 
 @OBJECT.query()
-def local() -> Plain:
+def local() -> NodeRow:
     """Return the node that answers the call."""
 
 
 @OBJECT.query()
-def capacity(name: str | None = None) -> list[Plain]:
+def capacity(name: str | None = None) -> list[CapacityRow]:
     """Return the ``name``, ``limit``, ``used`` and ``free`` amount of each limit of the node, or of this one."""
 
 
 @OBJECT.query()
-def samples(name: str | None = None) -> list[Plain]:
+def samples(name: str | None = None) -> list[NodeSamples]:
     """Return the last hour of measurements of one node or of all, or why a node is ``silent``.
 
     ``usage_percent``, ``round_trip_ms`` and ``lag_bytes`` each map a series to its values at the times ``at_ms``.
@@ -35,12 +46,12 @@ def samples(name: str | None = None) -> list[Plain]:
 
 
 @OBJECT.query()
-def properties(name: str | None = None) -> list[Plain]:
+def properties(name: str | None = None) -> list[PropertyRow]:
     """Return the common properties of one node or of all."""
 
 
 @OBJECT.query()
-def private(name: str | None = None) -> list[Plain]:
+def private(name: str | None = None) -> list[PropertyRow]:
     """Return the private properties of one node or of all."""
 
 
@@ -55,7 +66,7 @@ def set_private(name: str, assigned: list[Assigned], reset: list[str]) -> None:
 
 
 @OBJECT.query()
-def attributes(name: str | None = None) -> list[Plain]:
+def attributes(name: str | None = None) -> list[NodeAttribute]:
     """Return the attributes of one node or of all, each with ``node``, ``name``, ``value`` and ``lifetime``."""
 
 
@@ -75,12 +86,12 @@ def drain(name: str | None = None) -> None:
 
 
 @OBJECT.query()
-def stuck(name: str | None = None) -> list[Plain]:
+def stuck(name: str | None = None) -> list[StuckGroup]:
     """Return the node's groups that no other node can take, each with the reason."""
 
 
 @OBJECT.query()
-def drain_plan(name: str | None = None) -> Plain:
+def drain_plan(name: str | None = None) -> DrainPlan:
     """Ask the other nodes whether they are ready for the node's groups. Return the nodes to ``avoid`` for each
     group, the groups that would ``stay``, the wanted ones among the ``moves`` of this drain and of an earlier
     one that has not been ended, and the ``unchecked`` nodes.

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change, Plain, Query
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import PropertyRow
 
 OBJECT_OF_KIND = {
     "cluster": "Cluster",
@@ -39,7 +42,7 @@ class Owner(NamedTuple):
         """Query the status rows."""
         return Query(OBJECT_OF_KIND[self.kind], "status", self.names, {})
 
-    def properties(self, *, private: bool) -> Query[list[Plain]]:
+    def properties(self, *, private: bool) -> Query[list[PropertyRow]]:
         """Query the common or the private properties."""
         return Query(OBJECT_OF_KIND[self.kind], "private" if private else "properties", self.names, {})
 

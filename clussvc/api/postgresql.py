@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Plain
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import DatabaseParts
 
 OBJECT: Final = ApiObject("PostgreSQL")
 
 
 @OBJECT.query()
-def describe(group: str) -> Plain:
+def describe(group: str) -> DatabaseParts:
     """Return the groups, resources and nodes of the database whose primary or replicas are in this group."""
 
 

@@ -10,7 +10,8 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
-from typing import Any, Final, Generic, Literal, NamedTuple, ParamSpec, TypeVar
+from enum import Enum
+from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, NamedTuple, ParamSpec, TypeVar, cast
 
 from clussvc.api.roles import Role
 
@@ -40,6 +41,14 @@ MODULES: Final = {
 
 Plain = dict[str, Any]
 """A JSON object whose keys are not declared."""
+
+if TYPE_CHECKING:
+
+    class Encoded(Plain, Generic[R]):
+        """A dataclass as a JSON object. The dataclass declares the keys, and :func:`encoded` builds the object."""
+
+else:
+    Encoded = Annotated[R, "as a JSON object"]
 
 Nature = Literal["read", "action", "credential", "console"]
 """What a request does, which decides how the HTTP API serves it.
@@ -167,12 +176,17 @@ class ApiObject:
         return lambda function: ChangeType(self.name, function, role, risky=risky)
 
 
+def encoded(value: R) -> Encoded[R]:
+    """Convert a dataclass for a result."""
+    return cast("Encoded[R]", plain(value))
+
+
 def plain(value: Any) -> Any:
-    """Convert arguments to JSON types."""
+    """Convert a value to JSON types."""
     if isinstance(value, (list, tuple)):
         return [plain(item) for item in value]
     if isinstance(value, Mapping):
         return {key: plain(item) for key, item in value.items()}
     if is_dataclass(value):
         return {field.name: plain(getattr(value, field.name)) for field in fields(value)}
-    return value
+    return value.value if isinstance(value, Enum) else value

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import CheckpointRow, PropertyRow, ResourceRow
 
 OBJECT: Final = ApiObject("Resource")
 
 
 @OBJECT.query()
-def status(name: str | None = None, node: str | None = None) -> list[Plain]:
+def status(name: str | None = None, node: str | None = None) -> list[ResourceRow]:
     """Return one resource or all, limited to those that ``node`` runs if it is given. The instances of a resource
     in a parallel group are nested in it.
     """
@@ -24,17 +27,17 @@ def instance(name: str, node: str) -> str:
 
 
 @OBJECT.query()
-def properties(name: str | None = None) -> list[Plain]:
+def properties(name: str | None = None) -> list[PropertyRow]:
     """Return the common properties of one resource or of all."""
 
 
 @OBJECT.query()
-def private(name: str | None = None) -> list[Plain]:
+def private(name: str | None = None) -> list[PropertyRow]:
     """Return the private properties of one resource or of all."""
 
 
 @OBJECT.query()
-def dependencies(name: str) -> list[Plain]:
+def dependencies(name: str) -> list[ResourceRow]:
     """Return the resource's direct dependencies."""
 
 
@@ -136,7 +139,7 @@ def remove_owner(name: str, node: str) -> None:
 
 
 @OBJECT.query()
-def checkpoints(name: str, secret: bool = False) -> list[Plain]:
+def checkpoints(name: str, secret: bool = False) -> list[CheckpointRow]:
     """Return the checkpointed files and directories, or with ``secret`` the encrypted ones."""
 
 

@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import PropertyRow, TypeRow
 
 OBJECT: Final = ApiObject("ResourceType")
 
 
 @OBJECT.query()
-def types(name: str | None = None) -> list[Plain]:
+def types(name: str | None = None) -> list[TypeRow]:
     """Return one type or all. A single type that this node has also comes with its ``suspension``."""
 
 
 @OBJECT.query()
-def private(name: str | None = None) -> list[Plain]:
+def private(name: str | None = None) -> list[PropertyRow]:
     """Return the private properties of one type or of all."""
 
 

@@ -5,10 +5,19 @@ from __future__ import annotations
 import functools
 import importlib
 import pkgutil
+from types import SimpleNamespace
 from typing import Any, get_type_hints
 
 from clussvc.api import results
 from clussvc.api.requests import Declaration
+
+
+@functools.cache
+def argument_types(declaration: Declaration) -> dict[str, Any]:
+    """Return the type of each argument. Unlike :func:`type_hints`, this does not import the result types."""
+    function = declaration.function
+    annotations = {name: function.__annotations__[name] for name in declaration.parameters}
+    return get_type_hints(SimpleNamespace(__annotations__=annotations), function.__globals__)
 
 
 @functools.cache

@@ -2,10 +2,23 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import ApiObject, Plain
+from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.upkeep import (
+        BackupPiece,
+        CertificateRow,
+        KeyRotation,
+        NotificationTest,
+        RequestOutcome,
+        ServiceProcess,
+        Sessions,
+        SignedIn,
+        UpgradePlan,
+    )
 
 OBJECT: Final = ApiObject("Upkeep")
 
@@ -19,7 +32,7 @@ def hold(kind: str, name: str, seconds: int) -> None:
 
 
 @OBJECT.query(Role.ADMINISTRATOR)
-def certificates() -> list[Plain]:
+def certificates() -> list[CertificateRow]:
     """Return the recorded certificates. An empty ``key`` stands for all other certificates with that name.
     ``expires_ms`` is 0 if it is not known, and ``expired`` goes by this node's clock.
     """
@@ -31,49 +44,49 @@ def revoke(name: str, key: str = "") -> None:
 
 
 @OBJECT.query()
-def outcome(request: str) -> Plain:
+def outcome(request: str) -> RequestOutcome:
     """Return whether the request id is ``known`` among the recent changes, and its ``refusal`` if it was
     refused.
     """
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential")
-def backup(offset: int = 0) -> Plain:
+def backup(offset: int = 0) -> BackupPiece:
     """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
     one.
     """
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="action")
-def test_notification() -> Plain:
+def test_notification() -> NotificationTest:
     """Send a test message from this ``node`` through all configured ``channels``. Each has its ``setting``, whether
     the message was ``delivered``, and the ``error``. The call can take 30 s.
     """
 
 
 @OBJECT.query()
-def update() -> Plain:
+def update() -> UpgradePlan:
     """Return the running and the installed release of the ``nodes``, and the next ``steps`` of a rolling
     upgrade.
     """
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="action")
-def restart(name: str, process: str = "") -> Plain:
+def restart(name: str, process: str = "") -> ServiceProcess:
     """Return a node's service ``process``. If it is the given one, restart it in place, which needs a lease
     of 6 s.
     """
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="action")
-def rotate_keys(dry: bool = False, why: str = "") -> Plain:
+def rotate_keys(dry: bool = False, why: str = "") -> KeyRotation:
     """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates
     stay valid.
     """
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="console")
-def sign_in(address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0) -> Plain:
+def sign_in(address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0) -> SignedIn:
     """Console process only: open a ``session`` for a link, a certificate, or a password that it has checked."""
 
 
@@ -88,10 +101,10 @@ def sign_out() -> None:
 
 
 @OBJECT.query(Role.ADMINISTRATOR)
-def sessions() -> Plain:
+def sessions() -> Sessions:
     """Return the console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
 
 
 @OBJECT.query(Role.ADMINISTRATOR, nature="action")
-def end_sessions(which: str, why: str = "") -> Plain:
+def end_sessions(which: str, why: str = "") -> Sessions:
     """End the console session with this id, or all sessions and links of this user, and return them."""

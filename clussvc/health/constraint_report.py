@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any
+from typing import TYPE_CHECKING
 
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage, amounts
 from clussvc.constraints.dependencies import Kind, Precedence, closure, dependents, providers
@@ -11,15 +11,16 @@ from clussvc.groups.reporting.status import group_summary
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 
-Plain = dict[str, Any]
+if TYPE_CHECKING:
+    from clussvc.api.results.health import CapacityRow, GroupConstraints, GroupDependencies, GroupLocation, RelatedGroup
 
 
-def dependency_report(config: Config, group: Group) -> Plain:
+def dependency_report(config: Config, group: Group) -> GroupDependencies:
     """Describe the direct ``providers`` and ``dependents`` of a group."""
 
-    def rows(related: Iterable[tuple[Group, Kind]]) -> list[Plain]:
+    def rows(related: Iterable[tuple[Group, Kind]]) -> list[RelatedGroup]:
         return [
-            _state_row(config, each) | {"kind": kind.description, "firm": kind.firm, "local": kind.local}
+            {**_state_row(config, each), "kind": kind.description, "firm": kind.firm, "local": kind.local}
             for each, kind in related
             if each.instance_of is None
         ]
@@ -27,7 +28,7 @@ def dependency_report(config: Config, group: Group) -> Plain:
     return {"providers": rows(providers(config, group)), "dependents": rows(dependents(config, group))}
 
 
-def firm_dependent_rows(config: Config, groups: Iterable[Group]) -> list[Plain]:
+def firm_dependent_rows(config: Config, groups: Iterable[Group]) -> list[GroupLocation]:
     """Describe the groups and instances that cannot run without one of these groups, directly or indirectly."""
 
     def direct(provider: Group) -> Iterator[Group]:
@@ -37,14 +38,15 @@ def firm_dependent_rows(config: Config, groups: Iterable[Group]) -> list[Plain]:
     return [_state_row(config, each) for each in found.values()]
 
 
-def _state_row(config: Config, group: Group) -> Plain:
+def _state_row(config: Config, group: Group) -> GroupLocation:
     status = group_summary(config, group)
     return {"name": group.name, "state": status.state.value, "node": status.node}
 
 
-def constraint_report(config: Config, group: Group) -> Plain:
+def constraint_report(config: Config, group: Group) -> GroupConstraints:
     """Describe a group's dependencies, priority, demand and conditions."""
-    return dependency_report(config, group) | {
+    return {
+        **dependency_report(config, group),
         "priority": group.priority,
         "effective_priority": Precedence(config).priority(group),
         "uses": dict(amounts(group.uses)),
@@ -52,10 +54,10 @@ def constraint_report(config: Config, group: Group) -> Plain:
     }
 
 
-def capacity_rows(usage: Usage, node: NodeId) -> list[Plain]:
+def capacity_rows(usage: Usage, node: NodeId) -> list[CapacityRow]:
     """Describe each name that the node limits or its groups use. Without a limit, ``limit`` and ``free`` are None."""
     limits, totals = usage.limits[node], usage.totals[node]
-    rows = []
+    rows: list[CapacityRow] = []
     for name in sorted(each for each in {*limits, *totals} if not each.startswith(CLASS_PREFIX)):
         limit, used = limits.get(name), totals.get(name, 0)
         free = None if limit is None else max(0, limit - used)

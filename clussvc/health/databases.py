@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.health.replication import PRIMARY, Replica, Replication, pending_settings, replications
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.states import ResourceState
 from clussvc.resources.replicas.exclusions import IN_ANOTHER_SITE, node_options
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import DatabaseServer, DatabaseStatus
 
 SYNCHRONOUS: Final = "synchronous"
 QUORUM: Final = "quorum"
@@ -39,7 +42,7 @@ def _describe_mode(service: Replication) -> str:
     return f"synchronous ({', '.join(text for text, applies in options.items() if applies)})"
 
 
-def database_report(config: Config, service: Replication, now_ms: int) -> dict[str, Any]:
+def database_report(config: Config, service: Replication, now_ms: int) -> DatabaseStatus:
     """Describe the database. A value that is unknown or stale is None."""
     backlogs, failed = service.reported("archive_backlog"), service.reported("backup_failed")
     return {
@@ -51,15 +54,14 @@ def database_report(config: Config, service: Replication, now_ms: int) -> dict[s
         "has_backups": bool(service.properties.get("BackupStanza")),
         "backup_failed": any(failed) if failed else None,
         "archive_backlog": sum(backlogs) if backlogs else None,
-        **{
-            name: max(service.reported(name), default=None)
-            for name in ("last_backup_s", "last_full_backup_s", "archive_backlog_age_s")
-        },
+        "last_backup_s": max(service.reported("last_backup_s"), default=None),
+        "last_full_backup_s": max(service.reported("last_full_backup_s"), default=None),
+        "archive_backlog_age_s": max(service.reported("archive_backlog_age_s"), default=None),
         "nodes": [_node_row(config, service, each) for each in service.replicas],
     }
 
 
-def _node_row(config: Config, service: Replication, replica: Replica) -> dict[str, Any]:
+def _node_row(config: Config, service: Replication, replica: Replica) -> DatabaseServer:
     figures, options = replica.figures, node_options(config, service.primary, replica.node.id)
     version, position = figures.get("server_version"), figures.get("position")
     delay_ms = 1000 * options.delay_s or figures.get("delay_ms", 0)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Set
 from itertools import permutations
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.health.model import Health, Problem, Situation
 from clussvc.membership.links.description import (
@@ -20,6 +20,9 @@ from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LiveView
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import LinkRow
 
 OK: Final = "ok"
 FAILED: Final = "failed"
@@ -135,7 +138,7 @@ def indispensable_nodes(config: Config, view: LiveView) -> dict[NodeId, str]:
     }
 
 
-def link_rows(config: Config, view: LiveView) -> list[dict[str, str]]:
+def link_rows(config: Config, view: LiveView) -> list[LinkRow]:
     """Return the state of both channels for each direction that is not known to work."""
     failed = {(fault.channel, fault.sender, fault.receiver) for fault in view.links}
 
@@ -149,9 +152,11 @@ def link_rows(config: Config, view: LiveView) -> list[dict[str, str]]:
         relayed = other != view.node and other in view.heard and (Channel.HEARTBEATS, observer, other) not in failed
         return OK if {sender, receiver} <= view.running and (observer in view.heard or relayed) else UNKNOWN
 
-    rows = []
+    rows: list[LinkRow] = []
     for sender, receiver in permutations(sorted(config.nodes), 2):
-        states = {channel.value: state(channel, sender, receiver) for channel in Channel}
-        if set(states.values()) != {OK}:
-            rows.append({"from": config.node_name(sender), "to": config.node_name(receiver), **states})
+        heartbeats = state(Channel.HEARTBEATS, sender, receiver)
+        connection = state(Channel.CONNECTION, sender, receiver)
+        if {heartbeats, connection} != {OK}:
+            source, target = config.node_name(sender), config.node_name(receiver)
+            rows.append({"from": source, "to": target, "heartbeats": heartbeats, "connection": connection})
     return rows

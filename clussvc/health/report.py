@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, replace
-from typing import Any, Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
 
+from clussvc.api.requests import encoded
 from clussvc.constraints.capacity import Usage
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.reporting.overview import node_cells
@@ -28,13 +29,24 @@ from clussvc.model.states import GroupState
 from clussvc.resources.alternatives import is_idle
 from clussvc.resources.known_types import find_type
 
-Plain = dict[str, Any]
+if TYPE_CHECKING:
+    from clussvc.api.results.health import (
+        ClusterReport,
+        DatabaseStatus,
+        GroupHealth,
+        GroupReport,
+        InstanceHealth,
+        NodeHealth,
+        ResourceHealth,
+    )
+    from clussvc.api.results.objects import ProblemRow
 
 PROBLEMS_MAX: Final = 200
-"""The code of the problem that marks a resource, and its group, as waiting for a restart."""
 
 
-def cluster_report(found: Assessment, *, lines_max: int, matching: str, tolerates_node_failure: bool) -> Plain:
+def cluster_report(
+    found: Assessment, *, lines_max: int, matching: str, tolerates_node_failure: bool, risk: str = ""
+) -> ClusterReport:
     """Describe the cluster, with up to ``lines_max`` groups whose names contain ``matching``, worst first."""
     config, view, matching = found.config, found.view, matching.casefold()
     health = {each.id: found.group_health(each) for each in found.groups}
@@ -63,10 +75,11 @@ def cluster_report(found: Assessment, *, lines_max: int, matching: str, tolerate
         "counts": {each.value: counts[each] for each in Health},
         "problems": problem_rows(found.problems),
         "problem_count": len(found.problems),
+        "node_failure_risk": risk,
     }
 
 
-def group_report(found: Assessment, group: Group) -> Plain:
+def group_report(found: Assessment, group: Group) -> GroupReport:
     """Describe one group with its resources and problems, including those of the cluster that determine its health."""
     general = [each for each in found.problems if each.kind == "cluster"]
     if found.in_maintenance(group):
@@ -75,16 +88,16 @@ def group_report(found: Assessment, group: Group) -> Plain:
         general = [each for each in general if each.kind == "cluster" or each.node in owners]
     problems = sorted((*general, *found.problems_of(group)), key=lambda each: -each.health.rank)
     resources = [_resource_row(found, each) for each in found.config.resources_of(group.id)]
-    details = {"problems": problem_rows(problems), "resources": resources}
-    return group_row(found, group) | constraint_report(found.config, group) | details
+    row, constraints = group_row(found, group), constraint_report(found.config, group)
+    return {**row, **constraints, "problems": problem_rows(problems), "resources": resources}
 
 
-def problem_rows(problems: list[Problem]) -> list[Plain]:
+def problem_rows(problems: list[Problem]) -> list[ProblemRow]:
     """Convert the first PROBLEMS_MAX problems."""
-    return [asdict(each) | {"health": each.health.value} for each in problems[:PROBLEMS_MAX]]
+    return [*map(encoded, problems[:PROBLEMS_MAX])]
 
 
-def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> Plain:
+def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> NodeHealth:
     return {
         "name": node.name,
         "state": found.node_state(node).value,
@@ -97,7 +110,7 @@ def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> Plain
     }
 
 
-def group_row(found: Assessment, group: Group) -> Plain:
+def group_row(found: Assessment, group: Group) -> GroupHealth:
     """Describe a group without its resources and problems."""
     config, view = found.config, found.view
     status, problems = group_summary(config, group), found.problems_of(group)
@@ -105,7 +118,8 @@ def group_row(found: Assessment, group: Group) -> Plain:
     known = (each if found.is_current or not each.islower() else "-" for each in node_cells(config, group, status))
     cells = zip(sorted(config.nodes), known, strict=True)
     instances = (list(config.resources_of(each.id)) for each in config.instances_of(group.id))
-    return {
+    addresses, pending_addresses = _addresses(found, group)
+    row: GroupHealth = {
         "name": group.name,
         "desired": _desired(found.is_wanted(group)),
         "observed": SUSPENDED if suspended else _combined_state(status.state.value, instances),
@@ -115,25 +129,28 @@ def group_row(found: Assessment, group: Group) -> Plain:
         "parallel": has_instances(config, group),
         "depends_on": list(dict.fromkeys(group.provider_names)),
         "disabled_resources": [each.name for each in config.resources_of(group.id) if not each.enabled],
-        **_addresses(found, group),
+        "addresses": addresses,
+        "pending_addresses": pending_addresses,
         "maintenance": found.in_maintenance(group),
         "restart_pending": any(each.code == RESTART_PENDING for each in problems),
         "places": [SUSPENDED if suspended and node == view.node else cell for node, cell in cells],
         "replica_group": next((each.group.name for each in found.replications if each.primary.group == group.id), ""),
         "instances": [_instance_row(found, each) for each in config.instances_of(group.id)],
         "nodes_without_replica": _nodes_without_replica(found, group),
-        **_database(found, group),
     }
+    if database := _database(found, group):
+        row["database"] = database
+    return row
 
 
-def _database(found: Assessment, group: Group) -> Plain:
+def _database(found: Assessment, group: Group) -> DatabaseStatus | None:
     service = next((each for each in found.replications if each.is_postgresql and each.has(group)), None)
     if service is None:
-        return {}
+        return None
     if not found.is_current:
         unknown = (replace(each, in_sync=None, lag_bytes=None, lag_ms=None) for each in service.replicas)
         service = replace(service, replicas=tuple(unknown))
-    return {"database": database_report(found.config, service, found.situation.now_ms)}
+    return database_report(found.config, service, found.situation.now_ms)
 
 
 def _nodes_without_replica(found: Assessment, group: Group) -> list[str]:
@@ -142,11 +159,11 @@ def _nodes_without_replica(found: Assessment, group: Group) -> list[str]:
     return [each.node.name for each in replicas if found.is_current and each.resource is None]
 
 
-def _instance_row(found: Assessment, instance: Group) -> Plain:
+def _instance_row(found: Assessment, instance: Group) -> InstanceHealth:
     suspended = instance.id in found.view.suspended
     replicas = (one for each in found.replications if each.group.id == instance.instance_of for one in each.replicas)
     replica = next((each for each in replicas if found.is_current and each.node.id == instance.owned), None)
-    return {
+    row: InstanceHealth = {
         "name": instance.name,
         "node": _owner(found.config, instance),
         "observed": SUSPENDED if suspended else group_summary(found.config, instance).state.value,
@@ -155,13 +172,17 @@ def _instance_row(found: Assessment, instance: Group) -> Plain:
         "in_sync": replica.in_sync if replica is not None else None,
         "lag_bytes": replica.lag_bytes if replica is not None else None,
         "lag_ms": replica.lag_ms if replica is not None else None,
-        **({"candidate": replica.candidate} if replica is not None and replica.candidate is not None else {}),
-        **({"exclusion": replica.exclusion} if replica is not None and replica.exclusion else {}),
-        **({"progress": replica.status} if replica is not None and PROGRESS_MARK in replica.status else {}),
     }
+    if replica is not None and replica.candidate is not None:
+        row["candidate"] = replica.candidate
+    if replica is not None and replica.exclusion:
+        row["exclusion"] = replica.exclusion
+    if replica is not None and PROGRESS_MARK in replica.status:
+        row["progress"] = replica.status
+    return row
 
 
-def _resource_row(found: Assessment, resource: Resource) -> Plain:
+def _resource_row(found: Assessment, resource: Resource) -> ResourceHealth:
     config, view = found.config, found.view
     group, members = config.groups[resource.group], resource_instances(config, resource) or [resource]
     healths = [found.resource_health(each) for each in members]
@@ -209,8 +230,8 @@ def _since_ms(resources: Iterable[Resource]) -> int:
     return min(down) if down else max((each.since_ms for each in known), default=0)
 
 
-def _addresses(found: Assessment, group: Group) -> Plain:
-    """Return the group's addresses, apart from those of other subnets and those that it gets only with a restart."""
+def _addresses(found: Assessment, group: Group) -> tuple[list[str], list[str]]:
+    """Return the group's addresses in use, and those that it gets with a restart. Other subnets are left out."""
     config = found.config
     configured, in_use = [], []
     for resource in config.resources_of(group.id):
@@ -228,10 +249,10 @@ def _addresses(found: Assessment, group: Group) -> Plain:
         values = _values_in_use(found, resource, names)
         in_use += [text for claim, text in claimed(info, values) if claim.kind == "address"]
     pending = [each for each in dict.fromkeys(configured) if each not in in_use]
-    return {"addresses": list(dict.fromkeys(filter(None, in_use))), "pending_addresses": pending}
+    return list(dict.fromkeys(filter(None, in_use))), pending
 
 
-def _values_in_use(found: Assessment, resource: Resource, names: Iterable[str]) -> Plain:
+def _values_in_use(found: Assessment, resource: Resource, names: Iterable[str]) -> dict[str, Any]:
     """Return the private properties, with the previous value for each of ``names`` that awaits a restart."""
     values, members = dict(resource.private), resource_instances(found.config, resource) or [resource]
     for name in names:

@@ -66,11 +66,10 @@ def _constraint_gauges(found: Assessment) -> Iterator[Gauge]:
     yield "group_blocked", text, "group", [(group.name, group.name in blocked) for group in found.groups]
     usage, nodes = Usage.running(found.config), found.config.nodes.values() if found.is_current else ()
     rows = [(node.name, row) for node in nodes for row in capacity_rows(usage, node.id)]
-    for name, key, text in (
-        ("node_limit", "limit", "An entry of the node's Limits."),
-        ("node_usage", "used", "The sum of the Uses of the groups that are started on the node."),
-    ):
-        yield name, text, "node name", [(node, row["name"], row[key]) for node, row in rows if row[key] is not None]
+    limits = [(node, row["name"], row["limit"]) for node, row in rows if row["limit"] is not None]
+    yield "node_limit", "An entry of the node's Limits.", "node name", [*limits]
+    used = [(node, row["name"], row["used"]) for node, row in rows]
+    yield "node_usage", "The sum of the Uses of the groups that are started on the node.", "node name", [*used]
 
 
 def _local_disks(found: Assessment) -> Iterator[tuple[tuple[str, str], FreeSpace]]:

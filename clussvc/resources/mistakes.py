@@ -15,7 +15,6 @@ from typing import Final
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import (
     PropertyOwner,
     SettingProblem,
@@ -92,7 +91,7 @@ def _implausible_durations(resource: Resource, info: TypeDeclaration | None) -> 
     for known in info.private if info else ():
         # A declared minimum refuses the implausible values.
         is_wait = known.name.endswith(("Timeout", "Delay", "Period")) and not known.minimum
-        if is_wait and units.declared(known.name, known.kind, known.doc).unit == "ms":
+        if is_wait and info and info.unit_of(known) == "ms":
             values[known.name] = resource.private.get(known.name), 1_000
     for name, (value, limit_ms) in values.items():
         if isinstance(value, int) and 0 < value < limit_ms:

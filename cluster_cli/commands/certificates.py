@@ -7,6 +7,7 @@ import getpass
 import platform
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, CommandRefused, certificate_end, certificate_folder
@@ -60,7 +61,7 @@ def _is_member(session: Session) -> WaitState:
     return WaitState.PENDING
 
 
-def save_certificate(issued: Mapping[str, str], given: str | None) -> Path:
+def save_certificate(issued: Mapping[str, Any], given: str | None) -> Path:
     """Write an issued certificate to the given directory, or to the default one."""
     try:
         directory = Path(given).expanduser() if given else certificate_folder(issued["cluster"])

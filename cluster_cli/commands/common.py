@@ -94,6 +94,7 @@ def _change_secrets(option: Option, session: Session, owner: Owner, marks: list[
     present = next(
         line["value"] for line in session.call(owner.properties(private=False)) if line["name"] == SECRET_PROPERTIES
     )
+    assert isinstance(present, list)
     changes: list[Change] = [owner.set([secret_options.marks_assignment([*present, *marks])], private=False)]
     if option.assignments or option.names:
         changes.append(owner.set(option.assignments, option.names, private=True))

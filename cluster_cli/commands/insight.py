@@ -8,7 +8,7 @@ import re
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.model.records import Selection
@@ -18,6 +18,9 @@ from cluster_cli.grammar.objects import OBJECT_KEYWORDS
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session, amount_of
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import EventRow
 
 EVENTS_SHOWN = 50
 ABOUT = {"last": "outage", "changes": "changes", "refusals": "refusals"}
@@ -246,13 +249,13 @@ def time_argument(invocation: Invocation, option: str) -> int:
         raise CommandFailed(87, f"/{option}:{text} is not a time; {remedy}.", "bad-argument") from error
 
 
-def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: dict[str, Any]) -> None:
+def _follow(session: Session, events: list[EventRow], cursor: int, only: dict[str, Any]) -> None:
     """Print events until interrupted. With JSON output, each line is one object."""
     import json
 
     as_line = session.format_event or render.event_line
 
-    def show(event: dict[str, Any]) -> None:
+    def show(event: EventRow) -> None:
         print(json.dumps(event, ensure_ascii=False) if session.json else as_line(event), flush=True)
 
     for event in events:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.api.owners import Owner
@@ -11,6 +11,9 @@ from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import InterfaceRow
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -65,7 +68,7 @@ def _describe_selection(node: str | None, network: str | None) -> str:
     return f"network interfaces{of}{on}"
 
 
-def _interfaces(session: Session, subject: str, found: list[dict[str, Any]]) -> Screen:
+def _interfaces(session: Session, subject: str, found: list[InterfaceRow]) -> Screen:
     for one in found:
         if one["because"]:
             session.note(f"{one['name']} has failed: {one['because']}.")

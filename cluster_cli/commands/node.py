@@ -268,7 +268,7 @@ def _attributes(invocation: Invocation, session: Session) -> Screen:
     table = render.Table(
         columns=tuple(render.Column(header=key.capitalize(), width=width) for key, width in ATTRIBUTE_WIDTHS.items())
     )
-    lines = table.lines([[row[key] for key in ATTRIBUTE_WIDTHS] for row in rows])
+    lines = table.lines([[str(row.get(key)) for key in ATTRIBUTE_WIDTHS] for row in rows])
     return Screen(text="\n".join(lines) if rows else "No attributes are set.", data=rows)
 
 

@@ -94,10 +94,10 @@ def _selected(invocation: Invocation, session: Session) -> Sequence[Mapping[str,
     }
     rows = session.call(api.resource.status(invocation.name, node))
     for key, value in wanted.items():
-        if value and invocation.name and rows and rows[0][key] != value:
-            problem = f"Resource '{rows[0]['name']}' has the {key} '{rows[0][key]}', not '{value}'"
+        if value and invocation.name and rows and rows[0].get(key) != value:
+            problem = f"Resource '{rows[0]['name']}' has the {key} '{rows[0].get(key)}', not '{value}'"
             raise CommandFailed(87, f"{problem}. Nothing was done; correct /{key} or leave it out.", "bad-argument")
-        rows = [row for row in rows if not value or row[key] == value]
+        rows = [row for row in rows if not value or row.get(key) == value]
     return rows
 
 

@@ -85,7 +85,7 @@ def _properties(session: Session, name: str | None) -> Screen:
             "read_only": fixed or "version" not in one,
             "object": one["name"],
             "name": label,
-            "value": one[key],
+            "value": dict(one)[key],
         }
         for one in types
         for kind, label, key, fixed in (

@@ -30,9 +30,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
         title, found = "Validation", survey(invocation, invocation.cluster or "").findings
     elif invocation.object == "validate":
-        title, found = "Validation", session.call(api.insight.validate(list(invocation.args)))
+        title, found = "Validation", [*session.call(api.insight.validate(list(invocation.args)))]
     else:
-        title, found = "Diagnosis", session.call(api.insight.diagnose(time_argument(invocation, "since")))
+        title, found = "Diagnosis", [*session.call(api.insight.diagnose(time_argument(invocation, "since")))]
     if file := invocation.argument("report"):
         documents.write(
             file,

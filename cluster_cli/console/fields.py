@@ -127,7 +127,7 @@ def private_field(declared: Mapping[str, Any]) -> Field:
     if declared["secret"] and declared["kind"] != "M":
         return Field(name=name, control="secret", help=doc, required=required)
     made = _field(name, declared["kind"], doc, declared["default"], declared["maximum"], required=required)
-    return _with_quantity(made, units.declared(name, declared["kind"], doc))
+    return _with_quantity(made, units.declared(declared))
 
 
 def _with_quantity(field: Field, quantity: units.Quantity) -> Field:

@@ -98,9 +98,9 @@ class Feed:
             answer = self._session.call(api.cluster.overview(LINES, -1 if due else self._status["index"]))
         except AttributeError as problem:
             raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
-        page = answer.pop("page")
+        page = answer["page"]
         # The remaining lease time differs in every answer, so leave it out of the comparison.
-        shown = {key: value for key, value in answer.items() if key != "quorum_lease_ms"}
+        shown = {key: value for key, value in answer.items() if key not in ("page", "quorum_lease_ms")}
         with self._lock:
             changed = page is not None or shown != self._status or bool(self._problem)
             self._status, self._problem, self._answered_s = shown, "", time.monotonic()

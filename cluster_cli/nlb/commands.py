@@ -135,7 +135,7 @@ def _command(invocation: NlbInvocation, session: Session, cluster: Mapping[str, 
     parts = (cluster["name"], invocation.command, _host(invocation, cluster), invocation.ports.text())
     attempt = 1
     while True:
-        answers: list[dict[str, Any]] = session.call(api.nlb.judge(*parts))
+        answers: list[dict[str, Any]] = [*map(dict, session.call(api.nlb.judge(*parts)))]
         if not any(one["status"] in (OK, DRAIN_STOP) for one in answers):
             return answers
         try:
@@ -176,7 +176,7 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
 def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any]]:
     """Return the selected clusters; by default those in which the answering node is a host."""
     named = invocation.scope.cluster or (invocation.args[0] if invocation.args else None)
-    found: list[dict[str, Any]] = session.call(api.nlb.clusters(named))
+    found: list[dict[str, Any]] = [*map(dict, session.call(api.nlb.clusters(named)))]
     if named is None:
         mine = [one for one in found if any(host["node"] == one["here"] for host in one["hosts"])]
         if not mine:

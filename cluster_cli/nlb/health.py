@@ -15,10 +15,9 @@ STATUS_BY_HEALTH: Final = {"ok": 0, "offline": 0, "degraded": 1, "failed": 2, "u
 """The exit codes, which are those of a monitoring plugin."""
 
 
-def farm_health(session: Session, name: str | None) -> list[dict[str, Any]]:
+def farm_health(session: Session, name: str | None) -> Sequence[Mapping[str, Any]]:
     """Return the health of one farm or of all. Raises CommandFailed if the node runs an earlier release."""
-    found: list[dict[str, Any]] = call_if_supported(session, api.nlb.health(name))
-    return found
+    return call_if_supported(session, api.nlb.health(name))
 
 
 def call_if_supported(session: Session, query: Query[R]) -> R:

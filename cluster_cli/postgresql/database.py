@@ -43,7 +43,7 @@ class Database:
         self.owner: str = found["owner"]
         self.term: int = found["term"]
         self.level: int = found["level"]
-        self.nodes: list[dict[str, Any]] = found["nodes"]
+        self.nodes: Sequence[Mapping[str, Any]] = found["nodes"]
         """Each has ``name``, ``up``, ``in_sync`` and ``role``: primary, replica, or empty if no server is online."""
 
     @property
@@ -51,7 +51,7 @@ class Database:
         """The node on which the primary resource is online, or an empty string."""
         return next((each["name"] for each in self.nodes if each["role"] == "primary"), "")
 
-    def node(self, name: str) -> dict[str, Any]:
+    def node(self, name: str) -> Mapping[str, Any]:
         """Return the entry of ``nodes`` for a name as the user typed it."""
         for each in self.nodes:
             if each["name"].casefold() == name.casefold():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -21,6 +21,9 @@ from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import tables, terminal
 from cluster_cli.verbs.call import Call, joined
 from cluster_cli.verbs.parameters import PROPERTY, SETTING, Subject, Word, argument, flag, option
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import DeclaredProperty
 
 _Decorator = Callable[[Callable[..., Screen]], Callable[..., Screen]]
 
@@ -220,7 +223,7 @@ class Properties:
         return list(self._call.run(self._kind, *self._name, properties=True).data)
 
     def _private_rows(self) -> list[dict[str, Any]]:
-        return list(self._call.session.call(self._owner.properties(private=True)))
+        return [*map(dict, self._call.session.call(self._owner.properties(private=True)))]
 
     def _private_quantities(self) -> Mapping[str, units.Quantity]:
         if self._kind != "resource":
@@ -231,15 +234,15 @@ class Properties:
         return str(self._call.session.call(api.resource.status(*self._name))[0]["type"])
 
 
-def _declarations(call: Call, type_name: str) -> list[dict[str, Any]]:
+def _declarations(call: Call, type_name: str) -> list[DeclaredProperty]:
     (info,) = call.session.call(api.resource_type.types(type_name))
-    return list(info["private"])
+    return info["private"]
 
 
 def quantities_of_type(call: Call, type_name: str) -> dict[str, units.Quantity]:
     """Return the quantities of the private properties that a resource type declares."""
     declared = _declarations(call, type_name)
-    return {each["name"].casefold(): units.declared(each["name"], each["kind"], each["doc"]) for each in declared}
+    return {each["name"].casefold(): units.declared(each) for each in declared}
 
 
 def has_units(settings: Sequence[Assigned]) -> bool:

@@ -176,6 +176,8 @@ class FakeAccess:
         }
         if question.get("topic") == "nlb":
             well = {"status": {"findings": []}}
+        if question.get("topic") == "log":
+            well = {"ahead_ms": 0, "lines": []}
         return {
             node.name: {**well, **self.replies.get(node.name, {})} if node.up else {"silent": "it is unreachable"}
             for node in self.config().nodes.values()

@@ -51,6 +51,8 @@ def _status(default: int, hosts: list[Mapping[str, Any]], findings: list[str]) -
         },
         "explain": {
             "sentences": ["Host 2 (NODE2) takes it: it owns bucket 17 of port rule 'All 80-80 TCP'."],
+            "verdict": "drop",
+            "reason": "bucket-of-another",
             "host": 2,
             "bucket": 17,
         },

@@ -18,6 +18,7 @@ import pytest
 from clussvc.admin.server import AdminServer
 from cluster_cli.main import main
 from cluster_cli.nlb_main import main as nlb_main
+from tests.cli.declared_results import record_answers, validate
 from tests.cli.earlier_release import earlier_release
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess, marker
 from tests.cli.fake_nlb_host import BALANCING
@@ -113,13 +114,16 @@ LISTS_TYPES = ("refusals", "status", "types")
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_scenario_output_matches(name: str, rewrite: bool, tmp_path: Path) -> None:
+def test_scenario_output_matches(name: str, rewrite: bool, tmp_path: Path, monkeypatch) -> None:
+    answers = record_answers(monkeypatch)
     path = SCREENS / f"{name}.txt"
     scenario = path.read_text().rstrip("\n").split("\n")
     access = FakeAccess(types=FIRST_TYPES if name in LISTS_TYPES else None)
     socket = tmp_path / "admin.sock"
     with AdminServer(access, socket):
         observed = list(play(scenario, access, socket, tmp_path))
+    for declaration, answer in answers:
+        validate(declaration, answer)
     if rewrite:
         path.write_text("\n".join(observed) + "\n")
         return

@@ -72,7 +72,7 @@ def _names(info: TypeDeclaration) -> list[str]:
 
 def _parameters_of(info: TypeDeclaration) -> Plain:
     """Return the rule that gives a resource of this type its private properties."""
-    declared = {known.name: _private(known) for known in info.private}
+    declared = {known.name: _private(info, known) for known in info.private}
     has_type = {"properties": {layout.TYPE: {"enum": _names(info)}}, "required": [layout.TYPE]}
     return {"if": has_type, "then": {"properties": {layout.PARAMETERS: _mapping(declared, others=info.extensible)}}}
 
@@ -93,8 +93,8 @@ def _common(definition: PropertyDef) -> Plain:
     return value | _annotations(definition.doc, definition.default, quantity)
 
 
-def _private(known: PropertyInfo) -> Plain:
-    quantity = units.declared(known.name, known.kind, known.doc)
+def _private(info: TypeDeclaration, known: PropertyInfo) -> Plain:
+    quantity = units.Quantity(info.unit_of(known))
     value: Plain = _LIST
     if known.kind == "D":
         value = _flag() if known.maximum == 1 else _number(quantity)

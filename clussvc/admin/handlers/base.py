@@ -50,7 +50,7 @@ from clussvc.admin.views import dto
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.views.stored_output import without_printed_secrets
 from clussvc.api.requests import ChangeType, Declaration, Plain, QueryType
-from clussvc.api.signatures import type_hints
+from clussvc.api.signatures import argument_types
 from clussvc.codec import from_plain, to_plain
 from clussvc.global_update import updates
 from clussvc.global_update.apply.certificates import is_revoked
@@ -210,7 +210,7 @@ def _checked(declared: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any
         bound = _signature_of(declared.function).bind(*args, **kwargs)
     except TypeError as problem:
         raise Refused(reports.bad_argument(f"{declared.name}: {problem}.")) from problem
-    hints = type_hints(declared)
+    hints = argument_types(declared)
     checked = {}
     bound.apply_defaults()  # A retry may spell out a default, and is still the same request.
     for name, value in bound.arguments.items():

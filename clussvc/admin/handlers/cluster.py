@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import time
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from clussvc import __version__, api
 from clussvc.admin.checks import quorum_checks, witness_choice
@@ -23,8 +23,8 @@ from clussvc.admin.views import dto
 from clussvc.admin.views.health import assess, recent_tolerance
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Change, Plain
-from clussvc.codec import config_digest, to_plain
+from clussvc.api.requests import Change, encoded
+from clussvc.codec import config_digest
 from clussvc.global_update import updates
 from clussvc.global_update.apply.certificates import is_revoked
 from clussvc.global_update.apply.cluster import set_cluster_properties
@@ -62,11 +62,26 @@ from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.model.witness import Witness
 
+if TYPE_CHECKING:
+    from clussvc.api.results.cluster import (
+        ClusterPage,
+        ClusterRow,
+        ClusterStatus,
+        Fingerprint,
+        ProgressReport,
+        QuorumStatus,
+        Simulation,
+        Stops,
+        TimingReport,
+        Tolerance,
+        Version,
+    )
+    from clussvc.api.results.objects import PropertyRow
+    from clussvc.api.results.upkeep import IssuedCertificate, RenewedCertificate
+
 TOKEN_VALID_S_MAX = 7 * 86_400
 LINES_MAX = 1_000
 PAGE_LINES, PAGE_WAIT_MS, PAGE_POLL_MS = 50, 5_000, 100
-
-"""Cache of the failure tolerance. All clients share it, because a handler lives only as long as its connection."""
 
 
 def _accepted(found: Update | Report) -> Update:
@@ -84,14 +99,14 @@ class ClusterHandler(Handler):
     """The cluster as a whole."""
 
     @answers(api.cluster.status)
-    def status(self) -> Plain:
+    def status(self) -> ClusterStatus:
         return {
             **dto.cluster_of(self.config, self.access.view()),
             "certificate_ends": dict(self.access.certificate_ends()),
         }
 
     @answers(api.cluster.version)
-    def version(self) -> Plain:
+    def version(self) -> Version:
         return {
             "cluster": self.config.name,
             "version": __version__,
@@ -106,7 +121,7 @@ class ClusterHandler(Handler):
         return updates.SetLevel(level=LEVEL_MAX, types=built_in)
 
     @answers(api.cluster.progress)
-    def progress(self, operation: str, names: list[str] | None = None, wait_ms: int = 0) -> Plain:
+    def progress(self, operation: str, names: list[str] | None = None, wait_ms: int = 0) -> ProgressReport:
         known = {each.value: each for each in Operation}
         wanted = known.get(operation)
         if wanted is None:
@@ -122,10 +137,10 @@ class ClusterHandler(Handler):
         return {**answer, "stops": self._stops()} if self.config.kills else answer
 
     @answers(api.cluster.stops)
-    def stops(self) -> Plain:
+    def stops(self) -> Stops:
         return self._stops()
 
-    def _stops(self) -> Plain:
+    def _stops(self) -> Stops:
         config = self.config
         return {
             "kills": [
@@ -157,15 +172,15 @@ class ClusterHandler(Handler):
                 return {config.name: of_quorum(config, view)}
 
     @answers(api.cluster.quorum)
-    def quorum(self) -> Plain:
-        return {**dto.quorum_of(self.config, self.access.view()), "seen_by": quorum_checks.device_access(self.access)}
+    def quorum(self) -> QuorumStatus:
+        return dto.quorum_of(self.config, self.access.view(), quorum_checks.device_access(self.access))
 
     @answers(api.cluster.properties)
-    def properties(self) -> list[Plain]:
+    def properties(self) -> list[PropertyRow]:
         return [dto.property_of(*pair) for pair in common_values(self.config)]
 
     @answers(api.cluster.private)
-    def private(self) -> list[Plain]:
+    def private(self) -> list[PropertyRow]:
         return private_rows(self.config, self.config)
 
     @makes(api.cluster.shut_down)
@@ -285,7 +300,7 @@ class ClusterHandler(Handler):
         return created
 
     @answers(api.cluster.make_admin_certificate)
-    def make_admin_certificate(self, name: str, role: str) -> Plain:
+    def make_admin_certificate(self, name: str, role: str) -> IssuedCertificate:
         found = find_role(role)
         if found is None:
             known = ", ".join(each.word for each in Role)
@@ -293,7 +308,7 @@ class ClusterHandler(Handler):
         if not name or len(name) > 64 or not name.isprintable() or "/" in name:
             raise Refused(reports.bad_name("administrator", name, "use 1 to 64 printable characters without '/'"))
         self.require_quorum_if_remote("A certificate")
-        created = dict(self.access.make_admin_certificate(name=name, role=found.word))
+        created = self.access.make_admin_certificate(name=name, role=found.word)
         if self.config.level and (self.access.view().holds_quorum or not self.caller.local):
             refusal = self._record_certificate(name, created["id"], found.word, created["certificate"])
             if refusal is not None and not self.caller.local:
@@ -309,23 +324,26 @@ class ClusterHandler(Handler):
                 f"Certificate {created['id']} was issued to {name} ({found.word}); the cluster could not record it."
             )
             self.access.audit("certificate", message, self.author)
-        nodes = self.config.nodes.values()
-        created["addresses"] = "\n".join(
-            f"{node.addresses[0]}:{node.admin_port}" for node in nodes if node.admin_port and node.addresses
-        )
-        return {"cluster": self.config.name, **created}
+        return {
+            "cluster": self.config.name,
+            "certificate": created["certificate"],
+            "id": created["id"],
+            "key": created["key"],
+            "ca": created["ca"],
+            "addresses": "\n".join(dto.admin_addresses(self.config)),
+        }
 
     @answers(api.cluster.renew_certificate)
-    def renew_certificate(self) -> Plain:
+    def renew_certificate(self) -> RenewedCertificate:
         if not self.caller.certificate:
             raise Refused(reports.bad_argument("A local caller has no certificate to renew."))
         self.require_quorum_if_remote("A renewed certificate")
-        renewed = dict(self.access.renew_admin_certificate(self.caller.certificate))
+        renewed = self.access.renew_admin_certificate(self.caller.certificate)
         self.access.audit("certificate", f"Certificate {self.caller.key} was renewed.", self.author)
         known = next((each for each in self.config.certificates if each.key == self.caller.key), None)
         if known is not None and self.config.level >= 2:
             self._record_certificate(known.name, known.key, known.role, renewed["certificate"])
-        return renewed
+        return {"certificate": renewed["certificate"], "ca": renewed["ca"]}
 
     def _record_certificate(self, name: str, key: str, role: str, certificate: str) -> Report | None:
         try:
@@ -335,21 +353,22 @@ class ClusterHandler(Handler):
         return self.execute(updates.RecordCertificate(name=name, key=key, role=role, expires_ms=expires_ms), None)
 
     @answers(api.cluster.what_if)
-    def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Any:
+    def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Simulation:
         config = quorum_checks.config_with_access(self.access)
-        return checked_simulation(self.access, config, self._hypothesis(kind, event, name, to), self._wall_ms())
+        hypothesis = self._hypothesis(kind, event, name, to)
+        return encoded(checked_simulation(self.access, config, hypothesis, self._wall_ms()))
 
     @answers(api.cluster.any_node_may_fail)
-    def any_node_may_fail(self) -> Any:
+    def any_node_may_fail(self) -> Tolerance:
         return self._tolerance("node")
 
     @answers(api.cluster.any_may_fail)
-    def any_may_fail(self, kind: str, check_now: bool = True) -> Any:
+    def any_may_fail(self, kind: str, check_now: bool = True) -> Tolerance:
         if kind not in ("node", "network", "site"):
             raise Refused(reports.bad_argument("Use 'any node', 'any network' or 'any site'."))
         return self._tolerance(kind, check_now=check_now)
 
-    def _tolerance(self, kind: str, *, check_now: bool = True) -> Resilience:
+    def _tolerance(self, kind: str, *, check_now: bool = True) -> Tolerance:
         def analyze() -> Resilience:
             config = quorum_checks.config_with_access(self.access)
             checked = check_all(self.access, config) if check_now else Checked(config=config)
@@ -360,18 +379,18 @@ class ClusterHandler(Handler):
                 unchecked += (f"Not checked, because they have no Site: {', '.join(without)}.",)
             return replace(found, unchecked=unchecked)
 
-        return tolerance(assess(self.config, self.access.view()), analyze)
+        return encoded(tolerance(assess(self.config, self.access.view()), analyze))
 
     @answers(api.cluster.next_page)
-    def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> Plain:
+    def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> ClusterPage:
         self._wait_for_change(index, holds_quorum)
         view, config = self.access.view(), self.config
         changed = view.index != index or _may_differ_from_log(view)
-        page = to_plain(overview(assess(config, view), lines_max=PAGE_LINES, matching=matching)) if changed else None
+        page = overview(assess(config, view), lines_max=PAGE_LINES, matching=matching) if changed else None
         return {**dto.cluster_of(config, view), "page": page}
 
     @answers(api.cluster.next_status)
-    def next_status(self, index: int, holds_quorum: bool) -> Plain:
+    def next_status(self, index: int, holds_quorum: bool) -> ClusterRow:
         self._wait_for_change(index, holds_quorum)
         return dto.cluster_of(self.config, self.access.view())
 
@@ -383,14 +402,15 @@ class ClusterHandler(Handler):
             self.access.wait_for_index(index + 1, PAGE_POLL_MS)
 
     @answers(api.cluster.overview)
-    def overview(self, lines: int = 200, unless: int = -1) -> Plain:
+    def overview(self, lines: int = 200, unless: int = -1) -> ClusterPage:
         if not 0 <= lines <= LINES_MAX:
             raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
         view, config = self.access.view(), self.config
         page = None
         if view.index != unless or _may_differ_from_log(view):
             outlook = recent_tolerance(config, found := assess(config, view))
-            page = {**to_plain(overview(found, lines_max=lines)), "any_node_may_fail": to_plain(outlook)}
+            page = overview(found, lines_max=lines)
+            page["any_node_may_fail"] = encoded(outlook)
         return {**dto.cluster_of(config, view), "page": page}
 
     def _hypothesis(self, kind: str, event: str, name: str, to: str | None) -> Any:
@@ -422,11 +442,11 @@ class ClusterHandler(Handler):
         return time.time_ns() // 1_000_000
 
     @answers(api.cluster.fingerprint)
-    def fingerprint(self) -> Plain:
+    def fingerprint(self) -> Fingerprint:
         return {"index": self.access.view().index, "sha256": config_digest(self.config)}
 
     @answers(api.cluster.measure_timing)
-    def measure_timing(self) -> Plain:
+    def measure_timing(self) -> TimingReport:
         measured = self.access.measure_timing()
         advice = advise(measured, self.config.level)
         return {
@@ -445,7 +465,7 @@ class ClusterHandler(Handler):
         }
 
     @answers(api.cluster.statistics)
-    def statistics(self) -> Plain:
+    def statistics(self) -> dict[str, int | str]:
         return dict(self.access.statistics())
 
 

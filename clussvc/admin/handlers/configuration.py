@@ -6,7 +6,7 @@ import hashlib
 import json
 import time
 from collections.abc import Callable
-from typing import Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from clussvc import api
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
@@ -26,8 +26,7 @@ from clussvc.admin.restore.undo import CannotUndo, last_change, state_without
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.views import dto
 from clussvc.admin.wire import POLL_EVENTS_MAX
-from clussvc.api.requests import Change, Plain, plain
-from clussvc.codec import to_plain
+from clussvc.api.requests import Change, Plain, encoded, plain
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.undo_marks import undo_cause
 from clussvc.global_update.updates import AssignGroup, RecordUndo, Update
@@ -36,6 +35,9 @@ from clussvc.model.config import Config
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection, ValueChange
 from clussvc.model.reports import Report, bad_argument
 from clussvc.ports import ClusterAccess
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import Difference, Preview
 
 HISTORY_TIMEOUT_S = 3.0
 """How long to wait for the latest change to appear in the event history."""
@@ -67,22 +69,22 @@ class ConfigurationHandler(Handler):
         return schema_of(self.config)
 
     @answers(api.configuration.suppose)
-    def suppose(self, changes: list[Change]) -> Plain:
+    def suppose(self, changes: list[Change]) -> Preview:
         return self._previewer()._preview(changes, self.access)
 
     @answers(api.configuration.compare)
     def compare(
         self, document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
-    ) -> Plain:
+    ) -> Difference:
         previewer = self._previewer()
         changes, notes = previewer._changes(document, prune=prune, cursor=cursor)
         return self._difference(previewer, changes, notes, brief=brief, restores=_restores(document, cursor))
 
     def _difference(
         self, previewer: ConfigurationHandler, changes: list[Change], notes: list[str], *, brief: bool, restores: bool
-    ) -> Plain:
+    ) -> Difference:
         now, waiting = _split(self.config, changes)
-        plan = {
+        plan: Difference = {
             "changed": bool(changes),
             "digest": _digest(changes),
             "steps": len([*steps_of(now), *steps_of(waiting)]),
@@ -91,7 +93,7 @@ class ConfigurationHandler(Handler):
             return plan
         found = previewer._preview(now, self.access, always=bool(waiting), restores=restores, of_document=True)
         deleted = [ValueChange(kind="group", object=name, name="Name", old=name) for _, _, (name,), _ in waiting]
-        found["impact"]["deletes"] += [to_plain(Deletion(kind="group", name=each.object)) for each in deleted]
+        found["impact"]["deletes"] += [encoded(Deletion(kind="group", name=each.object)) for each in deleted]
         values = [*found["values"], *map(dto.change_of, deleted)]
         return {**found, **plan, "values": values, "notes": notes + found["notes"], "brief": False}
 
@@ -102,7 +104,7 @@ class ConfigurationHandler(Handler):
         )
 
     @answers(api.configuration.compare_undo)
-    def compare_undo(self, cursor: int, resume: bool = False) -> Plain:
+    def compare_undo(self, cursor: int, resume: bool = False) -> Difference:
         previewer = self._previewer()
         changes, notes, events = previewer._changes_to_undo(cursor, resume=resume)
         undone = [each.record.message for each in events[:UNDONE_SHOWN_MAX]]
@@ -167,10 +169,10 @@ class ConfigurationHandler(Handler):
         always: bool = False,
         restores: bool = False,
         of_document: bool = False,
-    ) -> Plain:
+    ) -> Preview:
         """Preview the changes. ``nodes`` is the access for target checks, which use only stored values."""
         if not changes and not always:
-            return {"changed": False, "values": [], "notes": [], "what_if": None, "impact": to_plain(Impact())}
+            return {"changed": False, "values": [], "notes": [], "what_if": None, "impact": encoded(Impact())}
         before, access = self.config, self.access
         updates: list[Update] = []
         notes: list[str] = []
@@ -187,8 +189,14 @@ class ConfigurationHandler(Handler):
         drained = [
             self.node(each.argument("name")) for each in changes if each.is_a(api.node.drain, api.node.drain_avoiding)
         ]
-        found = consequences(nodes, before, updates, of_document=of_document, drained=drained)
-        return {"changed": True, "values": values, "notes": notes, **found}
+        what_if, impact = consequences(nodes, before, updates, of_document=of_document, drained=drained)
+        return {
+            "changed": True,
+            "values": values,
+            "notes": notes,
+            "what_if": encoded(what_if),
+            "impact": encoded(impact),
+        }
 
     def _changes(self, document: Plain, *, prune: bool, cursor: int | None) -> tuple[list[Change], list[str]]:
         """Return the necessary changes, and notes about them."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pwd
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.console_sessions import LINK
@@ -13,6 +13,9 @@ from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Plain
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_argument
+
+if TYPE_CHECKING:
+    from clussvc.api.results.upkeep import SessionRow, Sessions, SignedIn
 
 _USED_LINK: Final = Report(code="access-denied", status=5, message="This link has expired or was already used.")
 
@@ -23,7 +26,7 @@ class ConsoleAccess(Handler):
     @answers(api.upkeep.sign_in)
     def sign_in(
         self, address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0
-    ) -> Plain:
+    ) -> SignedIn:
         self._require_console()
         sessions = self.access.console_sessions()
         method = "link" if link else "certificate" if key else "password"
@@ -61,11 +64,11 @@ class ConsoleAccess(Handler):
             self.access.audit("sign_out", f"Console session {self.caller.session} ended.", self.author)
 
     @answers(api.upkeep.sessions)
-    def sessions(self) -> Plain:
+    def sessions(self) -> Sessions:
         return self._query_all_nodes({})
 
     @answers(api.upkeep.end_sessions)
-    def end_sessions(self, which: str, why: str = "") -> Plain:
+    def end_sessions(self, which: str, why: str = "") -> Sessions:
         self.reason = self.checked_reason(why)
         if not which:
             raise Refused(bad_argument("Give a session id or a user name; 'cluster /sessions' lists them."))
@@ -75,11 +78,13 @@ class ConsoleAccess(Handler):
             self.access.audit("session_ended", message, self.author)
         return found
 
-    def _query_all_nodes(self, request: Plain) -> Plain:
+    def _query_all_nodes(self, request: Plain) -> Sessions:
         answers = self.access.inquire({"topic": "sessions", **request})
         return {
             "sessions": [
-                {**each, "node": node} for node, reply in answers.items() for each in reply.get("sessions", ())
+                cast("SessionRow", {**each, "node": node})
+                for node, reply in answers.items()
+                for each in reply.get("sessions", ())
             ],
             "unreachable": [node for node, reply in answers.items() if "silent" in reply],
         }

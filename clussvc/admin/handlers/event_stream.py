@@ -6,12 +6,12 @@ The cursor serves both pagination and subscription to new events.
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.admin.views import dto
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
-from clussvc.api.requests import Plain
 from clussvc.codec import from_plain
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.secret_events import redacted
@@ -19,12 +19,15 @@ from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.model import reports
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 
+if TYPE_CHECKING:
+    from clussvc.api.results.history import EventRow, Events, PolledEvents
+
 
 class EventStreamHandler(Handler):
     """The event history. A cursor ensures that no event is lost or repeated across reconnects."""
 
     @answers(api.event_stream.poll)
-    def poll(self, cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> Plain:
+    def poll(self, cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> PolledEvents:
         if not 1 <= limit <= POLL_EVENTS_MAX or cursor < 0 or wait_ms < 0:
             raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events after a cursor of 0 or more."))
         only = self._with_members(only)
@@ -71,14 +74,14 @@ class EventStreamHandler(Handler):
         return [each for each in found if only.matches(each)], found[-1].cursor if found else gap, lost
 
     @answers(api.event_stream.newest)
-    def newest(self, limit: int, only: Selection = EVERYTHING) -> Plain:
+    def newest(self, limit: int, only: Selection = EVERYTHING) -> Events:
         if not 1 <= limit <= POLL_EVENTS_MAX:
             raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events."))
         shown = self.access.history(after=0, limit=limit, only=replace(self._with_members(only), newest=True))
         last = shown or self.access.history(after=0, limit=1, only=Selection(newest=True))
         changed = next((each.cursor for each in shown if each.record.changes), 0)
         undos = Undos(self.access.history(after=changed, limit=POLL_EVENTS_MAX, only=UNDOS) if changed else [])
-        events = [
+        events: list[EventRow] = [
             {**dto.event_of(each), "undone_by": undos.undone_by(each.cursor) if each.record.changes else 0}
             for each in shown
         ]

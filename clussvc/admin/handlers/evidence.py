@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.wire import POLL_EVENTS_MAX
+from clussvc.api.requests import encoded
 from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.insight import absences, availability, operations, past
 from clussvc.insight.causes import Suspect, likely_cause
@@ -20,6 +21,9 @@ from clussvc.model.records import GAP, HistoryEntry, Record, Selection
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time, parse_log_lines
 from clussvc.ports import ClusterAccess
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import AvailabilityReport
 
 PAGES_MAX: Final = 3
 TIMELINE_PAGES_MAX: Final = 10
@@ -260,7 +264,7 @@ class EvidenceCollector:
         entries = self.newest(Selection(names=availability.EVENTS), TIMELINE_PAGES_MAX)
         return timeline_rows(self._access.config(), entries + self._own_outage(), since_ms)
 
-    def availability(self, groups: Sequence[Group], since_ms: int, until_ms: int) -> dict[str, Any]:
+    def availability(self, groups: Sequence[Group], since_ms: int, until_ms: int) -> AvailabilityReport:
         """Return the availability of these groups in the part of the period that the history covers."""
         config, only, notes = self._access.config(), Selection(names=availability.EVENTS), []
         entries = self.newest(only, AVAILABILITY_PAGES_MAX)
@@ -292,7 +296,8 @@ class EvidenceCollector:
                 "Some outages are known only roughly, as after a loss of power or quorum, or a network fault between "
                 f"two nodes. The downtime shown for a group may be up to {format_duration(most_ms)} too long."
             )
-        return {"since_ms": since_ms, "until_ms": until_ms, "at_ms": self._now_ms, "groups": rows, "notes": notes}
+        shown = [*map(encoded, rows)]
+        return {"since_ms": since_ms, "until_ms": until_ms, "at_ms": self._now_ms, "groups": shown, "notes": notes}
 
     def _gaps(self, after: int) -> list[str]:
         gaps = self._access.history(after=after, limit=1, only=Selection(names=(GAP,)))

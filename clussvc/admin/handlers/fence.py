@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import asdict, replace
-from typing import Any
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin import fencing
@@ -14,7 +14,6 @@ from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answer
 from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_rows, raise_if_refused
 from clussvc.admin.values import private_changes
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.apply.fencing import delete_fence_device, set_fence_device_properties
 from clussvc.global_update.result import Accepted, Result
@@ -29,23 +28,26 @@ from clussvc.model.ids import FenceDeviceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.secrets import looks_secret
 
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import FenceAgent, FenceDeviceRow, FenceParameter, FenceTest, PropertyRow
+
 
 class FenceHandler(Handler):
     """Fence devices, which power nodes off."""
 
     @answers(api.fence.status)
-    def status(self, name: str | None = None) -> list[Plain]:
+    def status(self, name: str | None = None) -> list[FenceDeviceRow]:
         config = self.config
         devices = [self.device(name)] if name else config.fence_devices.values()
         ordered = sorted(devices, key=lambda one: (one.node, one.order))
         return [fencing.device_of(config, device) for device in ordered]
 
     @answers(api.fence.properties)
-    def properties(self, name: str | None = None) -> list[Plain]:
+    def properties(self, name: str | None = None) -> list[PropertyRow]:
         return common_rows([self.device(name)] if name else self.config.fence_devices.values())
 
     @answers(api.fence.private)
-    def private(self, name: str | None = None) -> list[Plain]:
+    def private(self, name: str | None = None) -> list[PropertyRow]:
         devices = [self.device(name)] if name else self.config.fence_devices.values()
         return [line for device in devices for line in private_rows(self.config, device, device.name)]
 
@@ -58,15 +60,22 @@ class FenceHandler(Handler):
         return [each for each in self.access.fence_agents() if each not in fencing.NOT_FENCE_AGENTS]
 
     @answers(api.fence.agent)
-    def agent(self, name: str) -> Plain:
+    def agent(self, name: str) -> FenceAgent:
         used = {each.agent for each in self.config.fence_devices.values()}
         if name not in used and name not in self.access.fence_agents():
             raise Refused(reports.bad_argument(f"The fence agent {name[:100]!r} is not installed on this node."))
         known = self.access.fence_agent(name)
         # The parameter that selects the machine defaults to the node's name.
         required = known.required - {known.machine_parameter}
-        parameters = [
-            {**asdict(each), "required": each.name in required, "secret": looks_secret(each.name)}
+        parameters: list[FenceParameter] = [
+            {
+                "name": each.name,
+                "doc": each.doc,
+                "default": each.default,
+                "choices": list(each.choices),
+                "required": each.name in required,
+                "secret": looks_secret(each.name),
+            }
             for each in known.help
         ]
         return {"description": known.description, "parameters": parameters}
@@ -158,7 +167,7 @@ class FenceHandler(Handler):
         return updates.SetFenceDeviceProperties(device=device.id, private=parameters)
 
     @answers(api.fence.test)
-    def test(self, name: str) -> Plain:
+    def test(self, name: str) -> FenceTest:
         device = self.device(name)
         node = self.config.nodes[device.node]
         problem = ""

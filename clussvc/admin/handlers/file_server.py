@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import posixpath
 import re
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.checks.promotion import possible_owners
@@ -20,6 +20,9 @@ from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.resources.resource_type import ADDRESS_TYPE, complete_private
 from clussvc.model.states import ResourceState
+
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import FileServerRow
 
 _STATUS_NOT_SUPPORTED: Final = 50
 _STATUS_INVALID_STATE: Final = 5023
@@ -37,7 +40,7 @@ class FileServerHandler(Handler):
     """File Servers in Active Directory, for the ``cluster file-server`` commands."""
 
     @answers(api.file_server.describe)
-    def describe(self, name: str | None = None) -> list[Plain]:
+    def describe(self, name: str | None = None) -> list[FileServerRow]:
         config = self.config
         servers = [each for each in config.resources.values() if each.type == domains.FILE_SERVER]
         if name:
@@ -104,7 +107,7 @@ class FileServerHandler(Handler):
             if any(one.name == server.name for one in providers_of(config, each, self.access.node_id()))
         }
 
-    def _described(self, server: Resource) -> Plain:
+    def _described(self, server: Resource) -> FileServerRow:
         config, group = self.config, self.config.groups[server.group]
         providers = providers_of(config, server, group.owned or self.access.node_id())
         disk = next((each for each in providers if each.type in DISK_TYPES), None)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.checks.constraint_changes import busy_provider_refusal, with_whole_group_name
@@ -24,9 +24,9 @@ from clussvc.admin.handlers.properties import (
     without_instances,
 )
 from clussvc.admin.views import dto, instances
-from clussvc.admin.views.health import assess, assess_with_history, health_keys
+from clussvc.admin.views.health import assess, assess_with_history
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Plain
+from clussvc.api.requests import encoded
 from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
@@ -37,12 +37,23 @@ from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.suspended import suspension_sentence
 from clussvc.health.constraint_report import dependency_report, firm_dependent_rows
 from clussvc.health.observed import is_current, observed
-from clussvc.health.report import group_report
+from clussvc.health.report import group_report, problem_rows
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.states import MoveCause
 from clussvc.resources.checkpoints import unsaved_warnings
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import GroupDependencies, GroupLocation, GroupReport
+    from clussvc.api.results.objects import (
+        GroupRow,
+        Placement,
+        PropertyRow,
+        RebalanceMove,
+        RebalancePlan,
+        RestartStepRow,
+    )
 
 REBALANCE_MOVES_MAX: Final = 200
 """How many moves one rebalance makes, so that they fit into one entry of the Raft log."""
@@ -52,22 +63,23 @@ class GroupHandler(Handler):
     """Resource groups."""
 
     @answers(api.group.status)
-    def status(self, name: str | None = None, node: str | None = None) -> list[Plain]:
+    def status(self, name: str | None = None, node: str | None = None) -> list[GroupRow]:
         owner, named = self.node(node).id if node else None, self.group(name) if name else None
         found = assess(self.config, view := self.access.view())
         config, members = found.config, found.config.resources_by_group()
         groups = [config.groups.get(named.id, named)] if named else without_instances(config.groups.values())
-        shown = [
-            (group, instances.group_of(config, group, members.get(group.id, ()), owner, view=view)) for group in groups
-        ]
-        return [
-            one | health_keys(found.group_health(group), found.problems_of(group))
-            for group, one in shown
-            if owner is None or group.owned == owner or one["instances"]
-        ]
+        rows = []
+        for group in groups:
+            row = instances.group_of(config, group, members.get(group.id, ()), owner, view=view)
+            if owner is None or group.owned == owner or row["instances"]:
+                row["health"] = found.group_health(group).value
+                if problems := problem_rows(list(found.problems_of(group))):
+                    row["problems"] = problems
+                rows.append(row)
+        return rows
 
     @answers(api.group.health)
-    def health(self, name: str) -> Plain:
+    def health(self, name: str) -> GroupReport:
         group = self.group(name)
         return group_report(assess_with_history(self.access, self.config, group), group)
 
@@ -79,11 +91,11 @@ class GroupHandler(Handler):
         return found.name
 
     @answers(api.group.properties)
-    def properties(self, name: str | None = None) -> list[Plain]:
+    def properties(self, name: str | None = None) -> list[PropertyRow]:
         return common_rows([self.group(name)] if name else without_instances(self.config.groups.values()))
 
     @answers(api.group.private)
-    def private(self, name: str | None = None) -> list[Plain]:
+    def private(self, name: str | None = None) -> list[PropertyRow]:
         groups = [self.group(name)] if name else without_instances(self.config.groups.values())
         return [line for group in groups for line in private_rows(self.config, group, group.name)]
 
@@ -92,7 +104,7 @@ class GroupHandler(Handler):
         return dto.names_of(self.config, self.group(name).preferred_owners)
 
     @answers(api.group.explain)
-    def explain(self, name: str) -> Any:
+    def explain(self, name: str) -> Placement:
         group, view = self.group(name), self.access.view()
         config = recheck_unready(self.access, self.config, group) if is_current(view) else self.config
         found = explain_group(config, group.id, now_ms=time.time_ns() // 1_000_000, uptimes=view.trials)
@@ -100,8 +112,8 @@ class GroupHandler(Handler):
         if not is_current(view):
             here = self.config.node_name(view.node)
             stale = f"{here} is not a member with quorum, so it does not run {group.name} and cannot tell who does."
-            return replace(found, owner=suspended or stale, because="", next="", candidates=())
-        return replace(found, owner=suspended, because="") if suspended else found
+            return encoded(replace(found, owner=suspended or stale, because="", next="", candidates=()))
+        return encoded(replace(found, owner=suspended, because="") if suspended else found)
 
     @makes(api.group.create)
     def create(self, name: str, on: str | None = None) -> Any:
@@ -163,19 +175,19 @@ class GroupHandler(Handler):
         return updates.RestartResources(group=self.group(name).id)
 
     @answers(api.group.restart_steps)
-    def restart_steps(self, name: str) -> Any:
-        return restart_steps(self.config, self.group(name))
+    def restart_steps(self, name: str) -> list[RestartStepRow]:
+        return [*map(encoded, restart_steps(self.config, self.group(name)))]
 
     @makes(api.group.clear_failures)
     def clear_failures(self, name: str) -> Update:
         return updates.ClearFailures(group=self.group(name).id)
 
     @answers(api.group.dependencies)
-    def dependencies(self, name: str) -> Plain:
+    def dependencies(self, name: str) -> GroupDependencies:
         return dependency_report(observed(self.config, self.access.view()), self.group(name))
 
     @answers(api.group.firm_dependents)
-    def firm_dependents(self, names: list[str]) -> list[Plain]:
+    def firm_dependents(self, names: list[str]) -> list[GroupLocation]:
         return firm_dependent_rows(observed(self.config, self.access.view()), map(self.group, names))
 
     @makes(api.group.add_dependency)
@@ -200,7 +212,7 @@ class GroupHandler(Handler):
         )
 
     @answers(api.group.rebalance_plan)
-    def rebalance_plan(self) -> Plain:
+    def rebalance_plan(self) -> RebalancePlan:
         moves = [row for row, _ in self._rebalancing()]
         return {"moves": moves[:REBALANCE_MOVES_MAX], "more": len(moves[REBALANCE_MOVES_MAX:])}
 
@@ -212,12 +224,12 @@ class GroupHandler(Handler):
             raise Refused(Report(code="plan-changed", status=5023, message=message))
         return updates.Batch(updates=tuple(move for _, move in moves), whole=True)
 
-    def _rebalancing(self) -> list[tuple[Plain, updates.MoveGroup]]:
+    def _rebalancing(self) -> list[tuple[RebalanceMove, updates.MoveGroup]]:
         config = self.config
         if config.level < 2:
             raise Refused(needs_level(2, config.level))
 
-        def row(move: updates.MoveGroup) -> Plain:
+        def row(move: updates.MoveGroup) -> RebalanceMove:
             group = config.groups[move.group]
             return {
                 "group": group.name,

@@ -7,8 +7,8 @@ import difflib
 import secrets
 import time
 from collections.abc import Iterator
-from dataclasses import asdict, replace
-from typing import Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.checks import quorum_checks
@@ -22,7 +22,7 @@ from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.admin.handlers.evidence import EvidenceCollector, Sections
 from clussvc.admin.roles import Role
 from clussvc.admin.views.health import assess, assess_with_history, recent_tolerance
-from clussvc.api.requests import Plain
+from clussvc.api.requests import encoded
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.groups.reporting.suspended import suspension_sentence
@@ -39,7 +39,6 @@ from clussvc.insight.network_loss import describe_network
 from clussvc.insight.network_paths import path_findings
 from clussvc.insight.resource_findings import property_findings
 from clussvc.insight.suspension_findings import suspension_findings
-from clussvc.insight.timeline import TimelineRow
 from clussvc.insight.timing_findings import timing_findings
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
@@ -49,6 +48,20 @@ from clussvc.model.resources.resource_type import claimed
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.tags import tag_of
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import ClusterReport
+    from clussvc.api.results.history import (
+        AdoptionPlan,
+        AvailabilityReport,
+        Explained,
+        FindingRow,
+        LogPage,
+        Outages,
+        ResourceNeeds,
+        ShutdownCheck,
+    )
+    from clussvc.api.results.upkeep import ConsoleLink
 
 DAY_MS: Final = 86_400_000
 SHOWN_MAX: Final = 10
@@ -62,17 +75,19 @@ class InsightHandler(Handler):
     """Explanations and troubleshooting."""
 
     @answers(api.insight.health)
-    def health(self, lines_max: int = 200, matching: str = "") -> Plain:
+    def health(self, lines_max: int = 200, matching: str = "") -> ClusterReport:
         if not 0 <= lines_max <= LINES_MAX:
             raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
         config = self.config
         found = assess_with_history(self.access, config)
         tolerance = recent_tolerance(config, found)
-        report = cluster_report(found, lines_max=lines_max, matching=matching, tolerates_node_failure=tolerance.safe)
-        return {**report, "node_failure_risk": next(iter(tolerance.because), "")}
+        risk = next(iter(tolerance.because), "")
+        return cluster_report(
+            found, lines_max=lines_max, matching=matching, tolerates_node_failure=tolerance.safe, risk=risk
+        )
 
     @answers(api.insight.explain)
-    def explain(self, name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Plain:
+    def explain(self, name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Explained:
         if about not in ABOUT or at_ms < 0:
             raise Refused(
                 reports.bad_argument(
@@ -95,8 +110,8 @@ class InsightHandler(Handler):
             parts = [("", list(self._explain_node_or_network(target, about, at_ms)))]
         if isinstance(target, Node) and not (about or at_ms):
             parts = [*parts[:1], *self._links(target), *parts[1:]]
-        result = {"kind": tag_of(type(target)).lower() if target else "cluster", "parts": parts}
-        notes = list(self._namesakes(name, str(result["kind"]))) if target and not kind else []
+        result: Explained = {"kind": tag_of(type(target)).lower() if target else "cluster", "parts": parts}
+        notes = list(self._namesakes(name, result["kind"])) if target and not kind else []
         return {**result, "notes": notes} if notes else result
 
     def _links(self, node: Node) -> Sections:
@@ -114,7 +129,7 @@ class InsightHandler(Handler):
                 )
 
     @answers(api.insight.shutdown_check)
-    def shutdown_check(self, name: str) -> Plain:
+    def shutdown_check(self, name: str) -> ShutdownCheck:
         node = self.node(name)
         if not self.access.view().holds_quorum:
             return {"safe": False, "sentences": [f"{self.node(None).name} has no quorum; ask another node."]}
@@ -261,23 +276,23 @@ class InsightHandler(Handler):
         return found[:SHOWN_MAX] or ["No change was refused in the preceding 24 hours."]
 
     @answers(api.insight.adoption)
-    def adoption(self, groups: list[str] | None = None) -> Plain:
-        return asdict(find_adoption(self.access, [self.group(each) for each in groups or ()]))
+    def adoption(self, groups: list[str] | None = None) -> AdoptionPlan:
+        return encoded(find_adoption(self.access, [self.group(each) for each in groups or ()]))
 
     @answers(api.insight.missing_agents)
-    def missing_agents(self, agents: list[str]) -> Plain:
+    def missing_agents(self, agents: list[str]) -> dict[str, list[str]]:
         answers = self.access.inquire({"topic": "agents", "agents": agents})
         return {node: each["missing"] for node, each in answers.items() if "missing" in each}
 
     @answers(api.insight.validate)
-    def validate(self, groups: list[str] | None = None) -> list[Finding]:
+    def validate(self, groups: list[str] | None = None) -> list[FindingRow]:
         measures = not groups and self.caller.role is Role.ADMINISTRATOR
         found = [*self._findings(groups or []), *(self._network_findings() if measures else ())]
         if not groups:
             up = [each.name for each in self.config.nodes.values() if each.up]
             hosts = self.access.inquire({"topic": "host"})
             found = findings.with_unreached(self.config, hosts, [*found, *host_findings(hosts, up)])
-        return findings.worst_first(found)
+        return [*map(encoded, findings.worst_first(found))]
 
     def _network_findings(self) -> Iterator[Finding]:
         word = secrets.token_hex(16)
@@ -312,7 +327,7 @@ class InsightHandler(Handler):
         return findings.worst_first(with_problems(assess(self.config, self.access.view()), found, names))
 
     @answers(api.insight.diagnose)
-    def diagnose(self, since_ms: int = 0) -> list[Finding]:
+    def diagnose(self, since_ms: int = 0) -> list[FindingRow]:
         since_ms = since_ms or _now_ms() - 7 * DAY_MS
         history = self._evidence.newest(Selection(names=tuple(patterns.KNOWN_PATTERNS), since_ms=since_ms))
         lines = (line for log in self._evidence.logs(since_ms, _now_ms()).values() for line in log)
@@ -320,14 +335,14 @@ class InsightHandler(Handler):
         if view.network_fault and not view.holds_quorum:
             text = f"{self.config.node_name(view.node)} cannot reach other nodes: {view.network_fault}."
             findings.insert(0, Finding(FAIL, "network", text, "Restore its address and link; 'ip address' shows them."))
-        return findings
+        return [*map(encoded, findings)]
 
     @answers(api.insight.outages)
-    def outages(self, since_ms: int = 0) -> list[TimelineRow]:
-        return self._evidence.timeline(since_ms)
+    def outages(self, since_ms: int = 0) -> list[Outages]:
+        return [*map(encoded, self._evidence.timeline(since_ms))]
 
     @answers(api.insight.availability)
-    def availability(self, since_ms: int = 0, until_ms: int = 0, group: str = "") -> Plain:
+    def availability(self, since_ms: int = 0, until_ms: int = 0, group: str = "") -> AvailabilityReport:
         config, now_ms = self.config, _now_ms()
         until_ms = min(until_ms or now_ms, now_ms)
         since_ms = since_ms or until_ms - 30 * DAY_MS
@@ -340,7 +355,7 @@ class InsightHandler(Handler):
         return EvidenceCollector(self.access, now_ms).availability(groups, since_ms, until_ms)
 
     @answers(api.insight.dependencies)
-    def dependencies(self, group: str | None = None) -> list[Plain]:
+    def dependencies(self, group: str | None = None) -> list[ResourceNeeds]:
         config = self.config
         found = config.resources_of(self.group(group).id) if group else config.resources.values()
         return [
@@ -359,26 +374,26 @@ class InsightHandler(Handler):
         ]
 
     @answers(api.insight.log)
-    def log(self, node: str, since_ms: int, until_ms: int, skip: int = 0) -> Plain:
+    def log(self, node: str, since_ms: int, until_ms: int, skip: int = 0) -> LogPage:
         request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "skip": max(skip, 0)}
-        return dict(*self.access.inquire(request, [self.node(node).name]).values())
+        return cast("LogPage", dict(*self.access.inquire(request, [self.node(node).name]).values()))
 
     @answers(api.insight.without_secrets)
     def without_secrets(self, text: str) -> str:
         return self.access.redactor().redact(text)
 
     @answers(api.insight.console_link)
-    def console_link(self) -> Plain:
+    def console_link(self) -> ConsoleLink:
         assert self.caller.role is not None
         sessions = self.access.console_sessions()
         link = sessions.begin(self.caller, LINK)
         try:
-            served = dict(self.access.console_link(link.id, self.caller.who))
+            served = self.access.console_link(link.id, self.caller.who)
         except ClusterError:
             sessions.end(link.id)
             raise
         self.access.audit("console_link", f"Console link {link.id} ({self.caller.role.word}) was issued.", self.author)
-        return served
+        return {"link": served["link"], "fingerprint": served["fingerprint"]}
 
     @property
     def _evidence(self) -> EvidenceCollector:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import base64
 import time
 from collections.abc import Collection, Mapping
-from dataclasses import asdict, replace
-from typing import Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, answers, makes
@@ -29,6 +29,19 @@ from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rot
 from clussvc.model.config import Group
 from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
 from clussvc.model.reports import Report, bad_argument
+
+if TYPE_CHECKING:
+    from clussvc.api.results.upkeep import (
+        BackupPiece,
+        CertificateRow,
+        Delivery,
+        KeyRotation,
+        NodeRelease,
+        NotificationTest,
+        RequestOutcome,
+        ServiceProcess,
+        UpgradePlan,
+    )
 
 ROUNDS_MAX: Final = 12
 """Limit on the rounds of one key rotation, which normally takes four."""
@@ -64,10 +77,20 @@ class UpkeepHandler(ConsoleAccess):
         return [key for key in keys if holds.get(key, 0) == own_ms or holds.get(key, 0) < until_ms]
 
     @answers(api.upkeep.certificates)
-    def certificates(self) -> list[Plain]:
+    def certificates(self) -> list[CertificateRow]:
         config, now_ms = self.config, time.time_ns() // 1_000_000
         found = ((each, config.certificate_expiry_ms.get(each.key, 0)) for each in config.certificates)
-        return [{**asdict(each), "expires_ms": end_ms, "expired": 0 < end_ms < now_ms} for each, end_ms in found]
+        return [
+            {
+                "name": each.name,
+                "key": each.key,
+                "role": each.role,
+                "revoked": each.revoked,
+                "expires_ms": end_ms,
+                "expired": 0 < end_ms < now_ms,
+            }
+            for each, end_ms in found
+        ]
 
     @makes(api.upkeep.revoke)
     def revoke(self, name: str, key: str = "") -> Update:
@@ -78,17 +101,18 @@ class UpkeepHandler(ConsoleAccess):
         return RevokeCertificate(name=name, key=key.casefold())
 
     @answers(api.upkeep.outcome)
-    def outcome(self, request: str) -> Plain:
+    def outcome(self, request: str) -> RequestOutcome:
         self.catch_up()
         config = self.config
         recent, found = config.recent, find_request(config, self.request_id(request))
         refusal = None if found is None else recent[found]
         if refusal is not None:
             refusal = replace(refusal, message=self.access.redactor().by_pattern(refusal.message))
-        return {"known": found is not None, "refusal": refusal and dto.report_of(refusal), "among": len(recent)}
+        shown = None if refusal is None else dto.report_of(refusal)
+        return {"known": found is not None, "refusal": shown, "among": len(recent)}
 
     @answers(api.upkeep.backup)
-    def backup(self, offset: int = 0) -> Plain:
+    def backup(self, offset: int = 0) -> BackupPiece:
         if offset <= 0:
             self.require_quorum_if_remote("A backup")
             self._backup = self.access.backup()
@@ -96,32 +120,35 @@ class UpkeepHandler(ConsoleAccess):
         return {"piece": base64.b64encode(self._backup[offset:][:PIECE_BYTES]).decode(), "size": len(self._backup)}
 
     @answers(api.upkeep.test_notification)
-    def test_notification(self) -> Plain:
+    def test_notification(self) -> NotificationTest:
         errors = self.access.send_test_notification(self.author)
         if not errors:
             message = "No notifications are configured; set NotifyMail, NotifyWebhook or NotifyProgram first."
             raise Refused(Report(code="no-notifications", status=1168, message=message))
-        channels = [{"setting": hook, "delivered": not error, "error": error} for hook, error in errors.items()]
+        channels: list[Delivery] = [
+            {"setting": hook, "delivered": not error, "error": error} for hook, error in errors.items()
+        ]
         return {"node": self.config.node_name(self.access.node_id()), "channels": channels}
 
     @answers(api.upkeep.update)
-    def update(self) -> Plain:
+    def update(self) -> UpgradePlan:
         answers = self.access.inquire({"topic": "release"})
-        nodes = [
-            {"name": name, **{key: reply.get(key, "") for key in ("runs", "installed")}}
+        nodes: list[NodeRelease] = [
+            {"name": name, "runs": reply.get("runs", ""), "installed": reply.get("installed", "")}
             for name, reply in answers.items()
         ]
         return {"nodes": nodes, "steps": next_steps(self.config, answers, time.time_ns() // 1_000_000)}
 
     @answers(api.upkeep.restart)
-    def restart(self, name: str, process: str = "") -> Plain:
+    def restart(self, name: str, process: str = "") -> ServiceProcess:
         known = self.node(name).name
         reply = self.access.inquire({"topic": "restart", "process": process}, [known])[known]
         timing, minimum_ms = self.config.timing, self.config.minimum_lease_ms
-        return {**reply, "profile": timing.setting, "lease_ms": timing.lease_ms, "minimum_lease_ms": minimum_ms}
+        leases = {"profile": timing.setting, "lease_ms": timing.lease_ms, "minimum_lease_ms": minimum_ms}
+        return cast("ServiceProcess", {**reply, **leases})
 
     @answers(api.upkeep.rotate_keys)
-    def rotate_keys(self, dry: bool = False, why: str = "") -> Plain:
+    def rotate_keys(self, dry: bool = False, why: str = "") -> KeyRotation:
         self.reason = self.checked_reason(why)
         if not self.config.level:
             raise Refused(bad_argument("Nodes of earlier releases cannot rotate keys; run 'cluster /upgrade' first."))

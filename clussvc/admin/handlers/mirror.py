@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import ipaddress
-from dataclasses import asdict
-from typing import Final
+from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers
-from clussvc.api.requests import Plain
+from clussvc.api.requests import encoded
 from clussvc.health.mirrors import mirrors
 from clussvc.model import reports
 from clussvc.model.reports import Report
 from clussvc.model.resources.mirrors import MIRROR_TOPIC
+
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import DiskCheck, MirrorRow
 
 _STATUS_NOT_SUPPORTED: Final = 50
 _STATUS_NOT_FOUND: Final = 5007
@@ -23,13 +25,13 @@ class MirrorHandler(Handler):
     """Mirrored disks, for the ``cluster mirror`` commands."""
 
     @answers(api.mirror.status)
-    def status(self, name: str | None = None) -> list[Plain]:
+    def status(self, name: str | None = None) -> list[MirrorRow]:
         known = mirrors(self.config)
         found = [each for each in known if not name or name.casefold() in (each.name.casefold(), each.group.casefold())]
         if name and not found:
             message = f"There is no mirrored disk {name!r}, nor such a group with one. See: cluster mirror list"
             raise Refused(Report(code="mirror-not-found", status=_STATUS_NOT_FOUND, message=message))
-        return [{**asdict(each), "nodes": [asdict(one) for one in each.nodes]} for each in found]
+        return [*map(encoded, found)]
 
     @answers(api.mirror.check_disk)
     def check_disk(
@@ -41,7 +43,7 @@ class MirrorHandler(Handler):
         network: str = "",
         port: int = 0,
         file_system: str = "",
-    ) -> Plain:
+    ) -> DiskCheck:
         if self.config.level < 2:
             message = "A mirrored disk needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
@@ -63,4 +65,5 @@ class MirrorHandler(Handler):
         if "silent" in answer:
             message = f"{name} did not answer: {answer['silent']}. Repeat the command when the node is up."
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
-        return {"node": name, **{key: answer[key] for key in ("problems", "size_bytes", "has_data", "address")}}
+        checked = {key: answer[key] for key in ("problems", "size_bytes", "has_data", "address")}
+        return cast("DiskCheck", {"node": name, **checked})

@@ -3,38 +3,41 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
-from clussvc.admin.views import networks
+from clussvc.admin.views import dto, networks
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.config import PING_TARGETS, Network
 from clussvc.model.reports import bad_argument
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import InterfaceRow, NetworkRow, PropertyRow, Value
 
 
 class NetworkHandler(Handler):
     """The networks that connect the nodes with each other and with clients."""
 
     @answers(api.network.status)
-    def status(self, name: str | None = None) -> list[Plain]:
+    def status(self, name: str | None = None) -> list[NetworkRow]:
         config = self.config
         return [networks.network_of(config, network) for network in self.networks(name)]
 
     @answers(api.network.interfaces)
-    def interfaces(self, name: str | None = None) -> list[Plain]:
+    def interfaces(self, name: str | None = None) -> list[InterfaceRow]:
         config = self.config
         return [line for network in self.networks(name) for line in networks.interfaces_of(config, network)]
 
     @answers(api.network.properties)
-    def properties(self, name: str | None = None) -> list[Plain]:
+    def properties(self, name: str | None = None) -> list[PropertyRow]:
         return common_rows(self.networks(name))
 
     @answers(api.network.private)
-    def private(self, name: str | None = None) -> list[Plain]:
+    def private(self, name: str | None = None) -> list[PropertyRow]:
         return [line for network in self.networks(name) for line in private_rows(self.config, network, network.name)]
 
     @answers(api.network.priorities)
@@ -76,19 +79,30 @@ class NetInterfaceHandler(Handler):
     """The network interfaces of the nodes."""
 
     @answers(api.net_interface.status)
-    def status(self, node: str | None = None, network: str | None = None) -> list[Plain]:
+    def status(self, node: str | None = None, network: str | None = None) -> list[InterfaceRow]:
         return self.matching_interfaces(node, network)
 
     @answers(api.net_interface.properties)
-    def properties(self, node: str | None = None, network: str | None = None) -> list[Plain]:
-        lines = []
+    def properties(self, node: str | None = None, network: str | None = None) -> list[PropertyRow]:
+        rows: list[PropertyRow] = []
         for one in self.matching_interfaces(node, network):
-            fixed, described = networks.interface_properties(one), self._stored_values(one, "").get("Description", "")
-            lines += [*fixed, {**fixed[0], "name": "Description", "read_only": False, "value": described}]
-        return lines
+            stored = self.node(one["node"]).private.get(self._prefix(one["network"], "Description"), "")
+            values: dict[str, Value] = {
+                "Name": one["name"],
+                "Node": one["node"],
+                "Network": one["network"],
+                "Adapter": one["adapter"],
+                "Address": one["address"],
+                "Description": dto.value_of(stored),
+            }
+            rows += [
+                {"name": name, "kind": "S", "read_only": name != "Description", "value": value, "object": one["name"]}
+                for name, value in values.items()
+            ]
+        return rows
 
     @answers(api.net_interface.private)
-    def private(self, node: str | None = None, network: str | None = None) -> list[Plain]:
+    def private(self, node: str | None = None, network: str | None = None) -> list[PropertyRow]:
         return [
             {**line, "name": line["name"].removeprefix(prefix)}
             for one in self.matching_interfaces(node, network)
@@ -119,10 +133,6 @@ class NetInterfaceHandler(Handler):
         changes = private_changes_of(owner, named, [prefix + name for name in reset])
         return updates.SetNodeProperties(node=owner.id, private=changes)
 
-    def _stored_values(self, interface: Plain, kind: str) -> Plain:
-        prefix, values = self._prefix(interface["network"], kind), self.node(interface["node"]).private
-        return {name.removeprefix(prefix): value for name, value in values.items() if name.startswith(prefix)}
-
     def _prefix(self, network: str, kind: str) -> str:
         """Return the prefix under which interface properties are stored in the node's private properties.
 
@@ -130,7 +140,7 @@ class NetInterfaceHandler(Handler):
         """
         return f"Interface{self.network(network).position + 1}.{kind}"
 
-    def matching_interfaces(self, node: str | None, network: str | None) -> list[Plain]:
+    def matching_interfaces(self, node: str | None, network: str | None) -> list[InterfaceRow]:
         """Return the selected interfaces."""
         config = self.config
         nodes = [self.node(node)] if node else list(config.nodes.values())

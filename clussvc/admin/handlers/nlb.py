@@ -12,11 +12,12 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from ipaddress import ip_address
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
 from clussvc import api
 from clussvc.admin.checks.nlb_deletion import resources_to_delete
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
+from clussvc.admin.views.dto import admin_addresses
 from clussvc.admin.views.nlb_findings import config_mismatches, failed_hosts, farm_findings, host_findings
 from clussvc.admin.views.nlb_health import farm_row, unknown_farm_row
 from clussvc.admin.views.nlb_rows import dip_text, host_row, parameter_rows, rule_row
@@ -48,6 +49,26 @@ from clussvc.nlb.control import (
 from clussvc.nlb.mac import mac_text
 from clussvc.resources.farm_state import Farm, farm_of
 
+if TYPE_CHECKING:
+    from clussvc.api.results.nlb import (
+        FarmRow,
+        NlbCluster,
+        NlbConnections,
+        NlbDecision,
+        NlbDeletion,
+        NlbDiagnosis,
+        NlbDisplay,
+        NlbHistory,
+        NlbHostStatus,
+        NlbParameters,
+        NlbPortStatus,
+        NlbReload,
+        NlbRuleOnHost,
+        NlbRuleStatus,
+        NlbStatus,
+        NlbVerdict,
+    )
+
 
 class NlbHandler(Handler):
     """Network load balancing (NLB) clusters."""
@@ -55,12 +76,12 @@ class NlbHandler(Handler):
     # --- desired state ------------------------------------------------------------------------------------------------
 
     @answers(api.nlb.clusters)
-    def clusters(self, name: str | None = None) -> list[Plain]:
+    def clusters(self, name: str | None = None) -> list[NlbCluster]:
         found = [self.nlb_cluster(name)] if name else self.all_nlb_clusters()
         return [self._cluster(resource, instance) for resource, instance in found]
 
     @answers(api.nlb.judge)
-    def judge(self, name: str, command: str, host: str, ports: str) -> list[Plain]:
+    def judge(self, name: str, command: str, host: str, ports: str) -> list[NlbVerdict]:
         _, instance = self.nlb_cluster(name)
         return [
             {"node": one.node, "id": int(one.host), "status": status.value}
@@ -166,7 +187,7 @@ class NlbHandler(Handler):
         return updates.Batch(updates=(parameters, updates.RemovePossibleOwner(resource=resource.id, node=member.id)))
 
     @answers(api.nlb.deletion)
-    def deletion(self, name: str, whole_group: bool = False) -> Plain:
+    def deletion(self, name: str, whole_group: bool = False) -> NlbDeletion:
         farm = self._farm(name)
         doomed = [each.name for each in resources_to_delete(self.config, farm.resource, whole_group=whole_group)]
         group = self.config.groups[farm.resource.group]
@@ -200,12 +221,12 @@ class NlbHandler(Handler):
     # --- actual state -------------------------------------------------------------------------------------------------
 
     @answers(api.nlb.status)
-    def status(self, name: str) -> Plain:
+    def status(self, name: str) -> NlbStatus:
         resource, instance = self.nlb_cluster(name)
         return self._status(resource, instance)
 
     @answers(api.nlb.health)
-    def health(self, name: str | None = None) -> list[Plain]:
+    def health(self, name: str | None = None) -> list[FarmRow]:
         rows = []
         for each in [name] if name else [resource.name for resource, _ in self.all_nlb_clusters()]:
             farm = self._farm(each)
@@ -218,23 +239,20 @@ class NlbHandler(Handler):
         return rows
 
     @answers(api.nlb.port_status)
-    def port_status(self, name: str, ports: str) -> Plain:
+    def port_status(self, name: str, ports: str) -> NlbPortStatus:
         resource, instance = self.nlb_cluster(name)
         scope = _scope(ports)
-        live, detail = self._query_host(resource, {"ask": "status"})
-        known = {one["title"]: one for one in live.get("rules", ())}
-        counted = live.get("packets", {}).get("by_rule", {})
+        live, _ = self._query_host(resource, {"ask": "status"})
         status = self._status(resource, instance)
-        rules = []
-        for rule in instance.cluster.rules:
-            if scope.matches(rule):
-                hosts = [self._rule_on(instance, rule, host, known.get(rule.title)) for host in status["hosts"]]
-                for host in hosts:
-                    host["packets"] = counted.get(rule.title) if host.pop("here") else None
-                rules.append({"title": rule.title, "hosts": hosts})
-        return status | {"rules": rules, "packets": live.get("packets"), "detail": detail}
+        rules: list[NlbRuleStatus] = [
+            {"title": rule.title, "hosts": [self._rule_on(instance, rule, host, live) for host in status["hosts"]]}
+            for rule in instance.cluster.rules
+            if scope.matches(rule)
+        ]
+        return {**status, "rules": rules, "packets": live.get("packets")}
 
-    def _rule_on(self, instance: NlbProperties, rule: PortRule, host: Plain, known: Mapping[str, Any] | None) -> Plain:
+    def _rule_on(self, instance: NlbProperties, rule: PortRule, host: NlbHostStatus, live: Plain) -> NlbRuleOnHost:
+        known = next((one for one in live.get("rules", ()) if one["title"] == rule.title), None)
         adjectives = {"enable": "enabled", "disable": "disabled", "drain": "draining"}
         state = adjectives[instance.desired_state_of(host["node"]).of(rule).value]
         because = ""
@@ -246,15 +264,18 @@ class NlbHandler(Handler):
             if host["here"]:
                 state, because, weight = known["state"], known["because"], known["weight"]
         return {
-            **{key: host[key] for key in ("id", "node", "dip", "here")},
+            "id": host["id"],
+            "node": host["node"],
+            "dip": host["dip"],
             "state": state,
             "because": because,
             "weight": weight,
             "buckets": share,
+            "packets": live.get("packets", {}).get("by_rule", {}).get(rule.title) if host["here"] else None,
         }
 
     @answers(api.nlb.params)
-    def params(self, name: str) -> Plain:
+    def params(self, name: str) -> NlbParameters:
         resource, instance = self.nlb_cluster(name)
         here = self.node(None).name
         live, _ = self._query_host(resource, {"ask": "status"})
@@ -265,7 +286,7 @@ class NlbHandler(Handler):
         }
 
     @answers(api.nlb.display)
-    def display(self, name: str) -> Plain:
+    def display(self, name: str) -> NlbDisplay:
         resource, instance = self.nlb_cluster(name)
         here = self.node(None).name
         live, _ = self._query_host(resource, {"ask": "status"})
@@ -279,7 +300,7 @@ class NlbHandler(Handler):
         }
 
     @answers(api.nlb.reload)
-    def reload(self, name: str) -> Plain:
+    def reload(self, name: str) -> NlbReload:
         resource, _ = self.nlb_cluster(name)
         live, detail = self._query_host(resource, {"ask": "status"})
         wanted = properties_digest(self._private(resource))
@@ -288,23 +309,23 @@ class NlbHandler(Handler):
         return {"in_use": in_use, "because": "" if in_use else because}
 
     @answers(api.nlb.connections)
-    def connections(self, name: str) -> Plain:
+    def connections(self, name: str) -> NlbConnections:
         resource, _ = self.nlb_cluster(name)
-        return self._require_answer(resource, {"ask": "connections"})
+        return cast("NlbConnections", self._require_answer(resource, {"ask": "connections"}))
 
     @answers(api.nlb.history)
-    def history(self, name: str) -> Plain:
+    def history(self, name: str) -> NlbHistory:
         resource, _ = self.nlb_cluster(name)
         return {"steps": list(self._require_answer(resource, {"ask": "status"}).get("history", ()))}
 
     @answers(api.nlb.explain)
-    def explain(self, name: str, protocol: str, client: str, server: str, flags: str = "") -> Plain:
+    def explain(self, name: str, protocol: str, client: str, server: str, flags: str = "") -> NlbDecision:
         resource, instance = self.nlb_cluster(name)
         request = {"ask": "explain", "protocol": protocol, "client": client, "server": server, "flags": flags}
-        return {"cluster_ip": str(instance.address), **self._require_answer(resource, request)}
+        return cast("NlbDecision", {"cluster_ip": str(instance.address), **self._require_answer(resource, request)})
 
     @answers(api.nlb.diagnose)
-    def diagnose(self, name: str) -> Plain:
+    def diagnose(self, name: str) -> NlbDiagnosis:
         resource = self.resource(name) if self.config.resource_named(name) else self.nlb_cluster(name)[0]
         instance, problems = self._read(resource)
         findings = [f"{problem}." if not problem.endswith(".") else problem for problem in problems]
@@ -342,11 +363,7 @@ class NlbHandler(Handler):
 
     @answers(api.nlb.host_list)
     def host_list(self) -> list[str]:
-        return [
-            f"{node.addresses[0]}:{node.admin_port}"
-            for node in self.config.nodes.values()
-            if node.admin_port and node.addresses
-        ]
+        return admin_addresses(self.config)
 
     # --- helpers ----------------------------------------------------------------------------------------------------
 
@@ -388,7 +405,7 @@ class NlbHandler(Handler):
         private = with_profile(resource.private, self.config.timing.profile)
         return complete_private(self.type_info(TYPE_NAME), private)
 
-    def _cluster(self, resource: Resource, instance: NlbProperties) -> Plain:
+    def _cluster(self, resource: Resource, instance: NlbProperties) -> NlbCluster:
         _, problems = self._read(resource)
         here = self.node(None).name
         return {
@@ -436,7 +453,7 @@ class NlbHandler(Handler):
         listed = ", ".join(f"{one.host} ({one.node})" for one in instance.hosts) or "none"
         raise Refused(_not_found(f"{instance.address} has no host {wanted!r}; its hosts are: {listed}."))
 
-    def _status(self, resource: Resource, instance: NlbProperties) -> Plain:
+    def _status(self, resource: Resource, instance: NlbProperties) -> NlbStatus:
         live, detail = self._query_host(resource, {"ask": "status"})
         live_hosts = {one["id"]: one for one in live.get("hosts", ())}
         here = self.node(None).name
@@ -448,9 +465,8 @@ class NlbHandler(Handler):
             state = {"state": "unknown", "members": [], "entered": 0, "because": ""} | live_hosts.get(int(one.host), {})
             if state["state"] == "unknown":
                 state |= self._inferred_state(resource, one, desired, silent=participates)
-            hosts.append(
-                {**state, "id": int(one.host), "node": one.node, "dip": dip_text(one), "here": one.node == here}
-            )
+            state |= {"id": int(one.host), "node": one.node, "dip": dip_text(one), "here": one.node == here}
+            hosts.append(cast("NlbHostStatus", state))
         return {
             "cluster_ip": str(instance.address),
             "name": resource.name,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin import fencing
@@ -12,7 +13,6 @@ from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.views import dto
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Plain
 from clussvc.constraints.capacity import Usage
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
@@ -27,46 +27,60 @@ from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
 
+if TYPE_CHECKING:
+    from clussvc.api.results.health import CapacityRow
+    from clussvc.api.results.objects import (
+        DrainPlan,
+        NodeAttribute,
+        NodeRow,
+        NodeSamples,
+        PropertyRow,
+        StuckGroup,
+    )
+
 
 class NodeHandler(Handler):
     """Cluster nodes."""
 
     @answers(api.node.status)
-    def status(self, name: str | None = None) -> list[Plain]:
+    def status(self, name: str | None = None) -> list[NodeRow]:
         view = self.access.view()
         nodes = [self.node(name)] if name else [self.config.nodes[key] for key in sorted(self.config.nodes)]
-        own = {"shortcomings": list(self.access.shortcomings())}
-        wall_ms = time.time_ns() // 1_000_000
-        ties = {view.node: [view.tie] if view.tie else tie_warnings(self.config)}
-        return [
-            dto.node_of(self.config, node, view)
-            | (own if node.id == view.node else {})
-            | {"notes": [*fencing.node_notes(self.config, node, wall_ms), *dto.node_problems(self.config, node, view)]}
-            | ({"quorum_warnings": ties[node.id]} if ties.get(node.id) else {})
-            for node in nodes
-        ]
+        wall_ms, rows = time.time_ns() // 1_000_000, []
+        for node in nodes:
+            row = dto.node_of(self.config, node, view)
+            row["notes"] = [
+                *fencing.node_notes(self.config, node, wall_ms),
+                *dto.node_problems(self.config, node, view),
+            ]
+            if node.id == view.node:
+                row["shortcomings"] = list(self.access.shortcomings())
+                if warnings := [view.tie] if view.tie else tie_warnings(self.config):
+                    row["quorum_warnings"] = warnings
+            rows.append(row)
+        return rows
 
     @answers(api.node.local)
-    def local(self) -> Plain:
+    def local(self) -> NodeRow:
         return dto.node_of(self.config, self.node(None), self.access.view())
 
     @answers(api.node.capacity)
-    def capacity(self, name: str | None = None) -> list[Plain]:
+    def capacity(self, name: str | None = None) -> list[CapacityRow]:
         node = self.node(name).id
         return capacity_rows(Usage.running(self.config, node), node)
 
     @answers(api.node.samples)
-    def samples(self, name: str | None = None) -> list[Plain]:
+    def samples(self, name: str | None = None) -> list[NodeSamples]:
         answers = self.access.inquire({"topic": "samples"}, [self.node(name).name] if name else ())
-        return [{**answer, "node": node} for node, answer in answers.items()]
+        return [cast("NodeSamples", {**answer, "node": node}) for node, answer in answers.items()]
 
     @answers(api.node.properties)
-    def properties(self, name: str | None = None) -> list[Plain]:
+    def properties(self, name: str | None = None) -> list[PropertyRow]:
         nodes = [self.node(name)] if name else self.config.nodes.values()
         return common_rows(nodes)
 
     @answers(api.node.private)
-    def private(self, name: str | None = None) -> list[Plain]:
+    def private(self, name: str | None = None) -> list[PropertyRow]:
         nodes = [self.node(name)] if name else self.config.nodes.values()
         return [line for node in nodes for line in private_rows(self.config, node, node.name)]
 
@@ -81,7 +95,7 @@ class NodeHandler(Handler):
         return updates.SetNodeProperties(node=node.id, private=private_changes_of(node, assigned, reset))
 
     @answers(api.node.attributes)
-    def attributes(self, name: str | None = None) -> list[Plain]:
+    def attributes(self, name: str | None = None) -> list[NodeAttribute]:
         return [
             {"node": node.name, "name": key, "value": value, "lifetime": lifetime}
             for node in ([self.node(name)] if name else self.config.nodes.values())
@@ -106,7 +120,7 @@ class NodeHandler(Handler):
         return drain.drain(self.config, self.node(name)).update
 
     @answers(api.node.stuck)
-    def stuck(self, name: str | None = None) -> list[Plain]:
+    def stuck(self, name: str | None = None) -> list[StuckGroup]:
         node = self.node(name)
         return [
             {"group": self.config.groups[group].name, "because": because}
@@ -114,7 +128,7 @@ class NodeHandler(Handler):
         ]
 
     @answers(api.node.drain_plan)
-    def drain_plan(self, name: str | None = None) -> Plain:
+    def drain_plan(self, name: str | None = None) -> DrainPlan:
         node = self.node(name)
         checked = check_others(self.access, self.config, node)
         config = checked.config
@@ -132,7 +146,7 @@ class NodeHandler(Handler):
                 if not is_unused_default_group(config, group)
             ],
             "moves": [config.groups[each].name for each in wanted],
-            "unchecked": checked.unchecked,
+            "unchecked": list(checked.unchecked),
         }
 
     @makes(api.node.drain_avoiding)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers
@@ -21,6 +21,9 @@ from clussvc.model.resources.resource_type import complete_private
 from clussvc.resources.known_types import find_type
 from clussvc.resources.replicas.exclusions import exclusions
 
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import DatabaseParts
+
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
 _STATUS_NOT_SUPPORTED: Final = 50
 _STATUS_NODE_UNREACHABLE: Final = 5051
@@ -30,7 +33,7 @@ class PostgreSQLHandler(Handler):
     """Replicated PostgreSQL databases, for the ``cluster postgresql`` commands."""
 
     @answers(api.postgresql.describe)
-    def describe(self, group: str) -> Plain:
+    def describe(self, group: str) -> DatabaseParts:
         config, (service, replica) = self.config, self._database(group)
         primary, own = service.primary, config.groups[service.primary.group]
         readers = [

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from clussvc.admin.handlers.base import Refused
 from clussvc.admin.values import common_changes, private_changes
 from clussvc.admin.views import dto
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Plain
 from clussvc.global_update.secret_values import Holder, shown_private
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.properties import common_values, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import PropertyRow
 
 _Thing = TypeVar("_Thing", Group, Resource)
 
@@ -24,7 +26,7 @@ def without_instances(items: Iterable[_Thing]) -> list[_Thing]:
     return [item for item in items if item.instance_of is None]
 
 
-def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Network]) -> list[Plain]:
+def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Network]) -> list[PropertyRow]:
     """Return one row for each common property of these objects."""
     return [
         {**dto.property_of(definition, value), "object": one.name}
@@ -33,12 +35,14 @@ def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Networ
     ]
 
 
-def private_rows(config: Config, holder: Holder, owner: str = "") -> list[Plain]:
+def private_rows(config: Config, holder: Holder, owner: str = "") -> list[PropertyRow]:
     """Return one row for each private property, with secrets masked. ``owner`` is the object's name in the listing."""
-    return [
-        {**dto.private_of(name, holder.private[name]), "value": dto.value_of(shown), "object": owner}
-        for name, shown in shown_private(config, holder).items()
-    ]
+    rows: list[PropertyRow] = []
+    for name, shown in shown_private(config, holder).items():
+        stored = holder.private[name]
+        kind = "D" if isinstance(stored, int) else "S" if isinstance(stored, str) else "M"
+        rows.append({"name": name, "kind": kind, "read_only": False, "value": dto.value_of(shown), "object": owner})
+    return rows
 
 
 def private_changes_of(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin.checks.checkpoint_paths import path_refusal
@@ -32,7 +32,6 @@ from clussvc.admin.list_values import comma_notes
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto, instances
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
@@ -46,12 +45,15 @@ from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.security.access_lists import SECURITY
 from clussvc.resources.checkpoints import checkpoints_of, counted_size, normalize_path, unsaved_warnings
 
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import CheckpointRow, PropertyRow, ResourceRow
+
 
 class ResourceHandler(Handler):
     """Resources."""
 
     @answers(api.resource.status)
-    def status(self, name: str | None = None, node: str | None = None) -> list[Plain]:
+    def status(self, name: str | None = None, node: str | None = None) -> list[ResourceRow]:
         owner, named = self.node(node).id if node else None, self.resource(name) if name else None
         view = self.access.view()
         config = observed(self.config, view)
@@ -69,16 +71,16 @@ class ResourceHandler(Handler):
         return found.name
 
     @answers(api.resource.properties)
-    def properties(self, name: str | None = None) -> list[Plain]:
+    def properties(self, name: str | None = None) -> list[PropertyRow]:
         return common_rows([self.resource(name)] if name else without_instances(self.config.resources.values()))
 
     @answers(api.resource.private)
-    def private(self, name: str | None = None) -> list[Plain]:
+    def private(self, name: str | None = None) -> list[PropertyRow]:
         resources = [self.resource(name)] if name else without_instances(self.config.resources.values())
         return [line for one in resources for line in private_rows(self.config, one, one.name)]
 
     @answers(api.resource.dependencies)
-    def dependencies(self, name: str) -> list[Plain]:
+    def dependencies(self, name: str) -> list[ResourceRow]:
         config, view = self.config, self.access.view()
         providers = self.resource(name).depends_on
         return [instances.resource_of(config, config.resources[provider], view) for provider in providers]
@@ -194,7 +196,7 @@ class ResourceHandler(Handler):
         return updates.RemovePossibleOwner(resource=self.resource(name).id, node=self.node(node).id)
 
     @answers(api.resource.checkpoints)
-    def checkpoints(self, name: str, secret: bool = False) -> list[Plain]:
+    def checkpoints(self, name: str, secret: bool = False) -> list[CheckpointRow]:
         resource = self.resource(name)
         return [
             {

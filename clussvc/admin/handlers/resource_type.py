@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
@@ -10,7 +11,6 @@ from clussvc.admin.handlers.properties import common_changes_of, private_rows, r
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto
 from clussvc.api.arguments import Assigned
-from clussvc.api.requests import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
@@ -18,12 +18,15 @@ from clussvc.model.reports import bad_argument, type_refused
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.resources.known_types import known_types, type_names
 
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import PropertyRow, TypeRow
+
 
 class ResourceTypeHandler(Handler):
     """Resource types."""
 
     @answers(api.resource_type.types)
-    def types(self, name: str | None = None) -> list[Plain]:
+    def types(self, name: str | None = None) -> list[TypeRow]:
         found = [dto.type_of(self._documented(each)) for each in ([name] if name else type_names(self.config))]
         if name:
             here = self.config.node_name(self.access.node_id())
@@ -44,7 +47,7 @@ class ResourceTypeHandler(Handler):
         return replace(info, private=tuple(replace(each, doc=docs.get(each.name, "")) for each in info.private))
 
     @answers(api.resource_type.private)
-    def private(self, name: str | None = None) -> list[Plain]:
+    def private(self, name: str | None = None) -> list[PropertyRow]:
         known = known_types(self.config)
         names = [self.type_info(name).name] if name else type_names(self.config)
         return [line for each in names for line in private_rows(self.config, known[each.casefold()], each)]

@@ -8,10 +8,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
 
-from clussvc.api.requests import Plain
 from clussvc.groups.progress import FAILURE_STANDS_MS, Progress, Stage, of_all
 from clussvc.ports import ClusterAccess
+
+if TYPE_CHECKING:
+    from clussvc.api.results.cluster import ProgressReport
 
 POLL_INTERVAL_S = 1.0
 """Also poll at this interval, because the node's live view changes without a log entry."""
@@ -23,7 +26,9 @@ thousand groups during a burst of changes would use a whole core.
 """
 
 
-def wait_for_operation(access: ClusterAccess, poll: Callable[[], Mapping[str, Progress]], wait_ms: int) -> Plain:
+def wait_for_operation(
+    access: ClusterAccess, poll: Callable[[], Mapping[str, Progress]], wait_ms: int
+) -> ProgressReport:
     """Wait at most ``wait_ms`` until everything is done or has failed permanently, and return the progress.
 
     ``poll`` returns the current progress of each object, by name.
@@ -49,7 +54,7 @@ def wait_for_operation(access: ClusterAccess, poll: Callable[[], Mapping[str, Pr
         time.sleep(min(PAUSE_S_MAX, PAUSE_FACTOR * (now_s - started_s)))
 
 
-def _answer(found: Mapping[str, Progress], stage: Stage, *, final: bool) -> Plain:
+def _answer(found: Mapping[str, Progress], stage: Stage, *, final: bool) -> ProgressReport:
     first = next((each for each in found.values() if each.stage is stage), None)
     return {
         "progress": stage.value,

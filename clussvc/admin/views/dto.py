@@ -8,10 +8,9 @@ live view. Reports and errors keep their code, status, severity and force code. 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import asdict
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import Plain
+from clussvc.api.requests import Plain, encoded
 from clussvc.global_update.object_values import alternatives_of
 from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.global_update.undo_marks import undone_change
@@ -40,6 +39,19 @@ from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.model.wording import plain_wording
+
+if TYPE_CHECKING:
+    from clussvc.api.results.cluster import ClusterRow, QuorumStatus
+    from clussvc.api.results.history import ChangedValue, EventRow
+    from clussvc.api.results.objects import (
+        DeclaredProperty,
+        GroupRow,
+        NodeRow,
+        PropertyRow,
+        ResourceRow,
+        TypeRow,
+        Value,
+    )
 
 
 def report_of(report: Report) -> Plain:
@@ -92,7 +104,7 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     ]
 
 
-def cluster_of(config: Config, view: LiveView) -> Plain:
+def cluster_of(config: Config, view: LiveView) -> ClusterRow:
     """Describe the cluster as this node sees it."""
     return {
         "name": config.name,
@@ -147,7 +159,7 @@ def _fencing_state(config: Config) -> str:
     return "breaks a tie" if config.witness_open else "waits until both nodes are up and have a vote"
 
 
-def quorum_of(config: Config, view: LiveView) -> Plain:
+def quorum_of(config: Config, view: LiveView, seen_by: dict[str, str | None]) -> QuorumStatus:
     """Describe the quorum configuration and the current votes."""
     quorum = config.quorum
     return {
@@ -173,10 +185,11 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
         "votes_held": view.votes_held,
         "holds_quorum": view.holds_quorum,
         "coordinator": config.node_name(view.coordinator) if view.coordinator is not None else None,
+        "seen_by": seen_by,
     }
 
 
-def node_of(config: Config, node: Node, view: LiveView) -> Plain:
+def node_of(config: Config, node: Node, view: LiveView) -> NodeRow:
     """Describe a node."""
     peer, state = view.peers.get(node.id), node_state(node, view)
     return {
@@ -208,13 +221,15 @@ def node_problems(config: Config, node: Node, view: LiveView) -> list[str]:
     return [*problems, *(f"A link of {node.name} has failed: {cut.cause(config.nodes)}" for cut in cuts)]
 
 
-def group_of(config: Config, group: Group, resources: Iterable[Resource], status: GroupSummary | None = None) -> Plain:
+def group_of(
+    config: Config, group: Group, resources: Iterable[Resource], status: GroupSummary | None = None
+) -> GroupRow:
     """Describe a group with its derived state. For a parallel group, ``status`` is the summary of its instances."""
     held = tuple(resources)
     status = status or single_group_summary(config, group, held)
     warnings = [text for resource in status.resources for text in resource.warning_messages]
     move = group.move
-    return {
+    row: GroupRow = {
         "name": group.name,
         "id": group.id,
         "state": status.state.value,
@@ -231,21 +246,22 @@ def group_of(config: Config, group: Group, resources: Iterable[Resource], status
         "online": status.online,
         "failed": [resource.name for resource in status.failed],
         "pending": len(status.pending),
-        **({"warnings": warnings} if warnings else {}),
         "resources": len(held),
         "type": group.group_type,
         "instance_of": config.groups[group.instance_of].name if group.instance_of is not None else None,
         "instances": [],
     }
+    if warnings:
+        row["warnings"] = warnings
+    return row
 
 
-def resource_of(config: Config, resource: Resource, view: LiveView) -> Plain:
+def resource_of(config: Config, resource: Resource, view: LiveView) -> ResourceRow:
     """Describe a resource with the state that its owner reported."""
     group = config.groups[resource.group]
     local = view.resources.get(resource.id)
     suspended = group.id in view.suspended and resource.id in view.suspended[group.id].resources
-    unsafe = [text for key, text in resource.warnings.items() if code_in(key) == DURABILITY]
-    return {
+    row: ResourceRow = {
         "name": resource.name,
         "id": resource.id,
         "group": group.name,
@@ -256,28 +272,45 @@ def resource_of(config: Config, resource: Resource, view: LiveView) -> Plain:
         "detail": detail_of(resource, view),
         "persistent": resource.persistent_state,
         "separate_monitor": resource.separate_monitor,
-        **({"alternatives": alternatives_of(config, resource)} if resource.alternatives else {}),
         "maintenance": resource.maintenance,
-        **({} if resource.enabled else {"disabled": True}),
-        **({"warnings": list(resource.active_warnings)} if resource.active_warnings else {}),
-        **({"durability_exceptions": unsafe} if unsafe and resource.active_warnings else {}),
-        **({"restart_pending": resource.restart_pending} if resource.restart_pending else {}),
-        **({"reload_failure": resource.reload_failure.summary} if resource.reload_failure else {}),
         "restarts_in_period": local.restarts_in_period if local else None,
         "instance_of": config.resources[resource.instance_of].name if resource.instance_of is not None else None,
         "instances": [],
         "moving": group.move is not None or group.failover is not None or group.released,
-        **({"in_step": names_of(config, resource.in_step)} if resource.in_step else {}),
-        **({"copies": [asdict(each) for each in resource.standings]} if resource.standings else {}),
-        **({"position": asdict(at)} if resource.history and (at := resource.history.position) else {}),
-        **({"read_quorum": quorum} if resource.history and (quorum := resource.history.read_quorum) > 1 else {}),
-        **({"awaited": list(resource.history.awaited)} if resource.history and resource.history.awaited else {}),
     }
+    if resource.alternatives:
+        row["alternatives"] = alternatives_of(config, resource)
+    if not resource.enabled:
+        row["disabled"] = True
+    if resource.active_warnings:
+        row["warnings"] = list(resource.active_warnings)
+        if unsafe := [text for key, text in resource.warnings.items() if code_in(key) == DURABILITY]:
+            row["durability_exceptions"] = unsafe
+    if resource.restart_pending:
+        row["restart_pending"] = resource.restart_pending
+    if resource.reload_failure:
+        row["reload_failure"] = resource.reload_failure.summary
+    _add_replication(row, config, resource)
+    return row
 
 
-def type_of(info: TypeDeclaration) -> Plain:
+def _add_replication(row: ResourceRow, config: Config, resource: Resource) -> None:
+    history = resource.history
+    if resource.in_step:
+        row["in_step"] = names_of(config, resource.in_step)
+    if resource.standings:
+        row["copies"] = [*map(encoded, resource.standings)]
+    if history and history.position:
+        row["position"] = encoded(history.position)
+    if history and history.read_quorum > 1:
+        row["read_quorum"] = history.read_quorum
+    if history and history.awaited:
+        row["awaited"] = list(history.awaited)
+
+
+def type_of(info: TypeDeclaration) -> TypeRow:
     """Describe a resource type."""
-    return {
+    row: TypeRow = {
         "name": info.name,
         "description": info.description,
         "class": info.resource_class,
@@ -288,12 +321,14 @@ def type_of(info: TypeDeclaration) -> Plain:
         "quorum_capable": info.quorum_capable,
         "version": info.version,
         "package": info.package,
-        "private": [private_info_of(known) for known in info.private],
-        **({"aliases": aliases} if (aliases := aliases_of(info.name)) else {}),
+        "private": [private_info_of(known, info.unit_of(known)) for known in info.private],
     }
+    if aliases := aliases_of(info.name):
+        row["aliases"] = list(aliases)
+    return row
 
 
-def private_info_of(info: PropertyInfo) -> Plain:
+def private_info_of(info: PropertyInfo, unit: str) -> DeclaredProperty:
     """Describe the declaration of a private property."""
     return {
         "name": info.name,
@@ -304,10 +339,11 @@ def private_info_of(info: PropertyInfo) -> Plain:
         "minimum": info.minimum,
         "maximum": info.maximum,
         "doc": info.doc,
+        "unit": unit,
     }
 
 
-def property_of(definition: PropertyDef, value: PropertyValue) -> Plain:
+def property_of(definition: PropertyDef, value: PropertyValue) -> PropertyRow:
     """Return one row of a listing of common properties."""
     return {
         "name": definition.name,
@@ -317,20 +353,14 @@ def property_of(definition: PropertyDef, value: PropertyValue) -> Plain:
     }
 
 
-def private_of(name: str, value: PropertyValue) -> Plain:
-    """Return one row of a listing of private properties. The type letter is derived from the value."""
-    kind = "D" if isinstance(value, int) else "S" if isinstance(value, str) else "M"
-    return {"name": name, "kind": kind, "read_only": False, "value": value_of(value)}
-
-
-def value_of(value: PropertyValue) -> int | str | list[str]:
+def value_of(value: PropertyValue) -> Value:
     """Convert a property value for JSON: tuples become lists."""
     if isinstance(value, tuple):
         return list(value)
     return value
 
 
-def event_of(entry: HistoryEntry) -> Plain:
+def event_of(entry: HistoryEntry) -> EventRow:
     """Describe an event with its cursor."""
     record = entry.record
     return {
@@ -352,7 +382,7 @@ def event_of(entry: HistoryEntry) -> Plain:
     }
 
 
-def change_of(one: ValueChange) -> Plain:
+def change_of(one: ValueChange) -> ChangedValue:
     """Describe a changed value, with the old and the new value."""
     return {
         "kind": one.kind,
@@ -367,3 +397,9 @@ def change_of(one: ValueChange) -> Plain:
 def names_of(config: Config, nodes: Iterable[NodeId]) -> list[str]:
     """Return the names of the nodes, in the given order."""
     return [config.node_name(node) for node in nodes]
+
+
+def admin_addresses(config: Config) -> list[str]:
+    """Return HOST:PORT of every node that accepts remote administration."""
+    nodes = config.nodes.values()
+    return [f"{node.addresses[0]}:{node.admin_port}" for node in nodes if node.admin_port and node.addresses]

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
-from typing import Any
 
 from clussvc.groups.reporting.resilience import Resilience, ResilienceCache
 from clussvc.health.assessment import Assessment
 from clussvc.health.databases import database_nodes
-from clussvc.health.model import Health, Problem
-from clussvc.health.report import problem_rows
 from clussvc.health.tolerance import tolerance_obstacle
 from clussvc.insight.recorded import RecordedHistory
 from clussvc.model.config import Config, Group
@@ -30,12 +26,6 @@ def assess_with_history(access: ClusterAccess, config: Config, group: Group | No
     history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only), group)
     figures = access.figures(nodes) if (nodes := database_nodes(config, group)) else {}
     return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures)
-
-
-def health_keys(health: Health, problems: Iterable[Problem]) -> dict[str, Any]:
-    """Return the keys that the status of a group or resource has in common with the health report."""
-    rows = problem_rows(list(problems))
-    return {"health": health.value, **({"problems": rows} if rows else {})}
 
 
 def recent_tolerance(config: Config, found: Assessment) -> Resilience:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 from clussvc.admin.views import dto
-from clussvc.api.requests import Plain
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.refusals import instance_elsewhere, instance_required
 from clussvc.groups.reporting.status import has_instances, parallel_group_summary, resource_summary
@@ -16,6 +16,9 @@ from clussvc.model.reports import Report
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
 
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import GroupRow, ResourceRow
+
 
 def group_of(
     config: Config,
@@ -24,24 +27,24 @@ def group_of(
     on: NodeId | None = None,
     *,
     view: LiveView | None = None,
-) -> Plain:
+) -> GroupRow:
     """Describe a group. A parallel group includes its instances, or only the one on node ``on`` if that is given."""
     if not has_instances(config, group):
-        return dto.group_of(config, group, resources) | _suspended_group(config, group, view)
-    shown = [
-        dto.group_of(config, each, config.resources_of(each.id)) | _suspended_group(config, each, view)
-        for each in config.instances_of(group.id)
+        return _with_suspension(dto.group_of(config, group, resources), config, group, view)
+    row = dto.group_of(config, group, resources, parallel_group_summary(config, group))
+    row["instances"] = [
+        _with_suspension(dto.group_of(config, instance, config.resources_of(instance.id)), config, instance, view)
+        for instance in config.instances_of(group.id)
+        if on is None or instance.owned == on
     ]
-    plain = dto.group_of(config, group, resources, parallel_group_summary(config, group))
-    plain |= _suspended_group(config, group, view) if view is not None and not view.holds_quorum else {}
-    return plain | {"instances": [one for one in shown if on is None or one["node_id"] == on]}
+    return row if view is None or view.holds_quorum else _with_suspension(row, config, group, view)
 
 
-def _suspended_group(config: Config, group: Group, view: LiveView | None) -> Plain:
-    """Return the keys that differ if the answering node holds the group suspended."""
+def _with_suspension(row: GroupRow, config: Config, group: Group, view: LiveView | None) -> GroupRow:
+    """Return the row as it is shown if the answering node holds the group suspended."""
     if view is None or (suspension := suspension_of(config, group, view)) is None:
-        return {}
-    return {
+        return row
+    return row | {
         "state": SUSPENDED,
         "state_number": SUSPENDED_NUMBER,
         "node": config.node_name(view.node),
@@ -50,7 +53,7 @@ def _suspended_group(config: Config, group: Group, view: LiveView | None) -> Pla
     }
 
 
-def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId | None = None) -> Plain:
+def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId | None = None) -> ResourceRow:
     """Describe a resource. In a parallel group it includes its instances, or only the one on node ``on``."""
     plain = dto.resource_of(config, resource, view)
     members = resource_instances(config, resource)

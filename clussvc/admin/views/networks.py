@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from clussvc.api.requests import Plain
+from typing import TYPE_CHECKING
+
 from clussvc.membership.connectivity import failure_reason, interface_states, network_state, reported_interface, subnets
 from clussvc.model.config import Config, Network, Node
 from clussvc.model.states import InterfaceState
 
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import InterfaceRow, NetworkRow
+
 ROLE_NAMES = ("none", "internal", "client", "internal and client")
 
 
-def network_of(config: Config, network: Network) -> Plain:
+def network_of(config: Config, network: Network) -> NetworkRow:
     """Describe a network with its state."""
     states = interface_states(config, network)
     state = network_state(states.values())
@@ -30,13 +34,13 @@ def network_of(config: Config, network: Network) -> Plain:
     }
 
 
-def interfaces_of(config: Config, network: Network) -> list[Plain]:
+def interfaces_of(config: Config, network: Network) -> list[InterfaceRow]:
     """Describe all interfaces on one network."""
     states = interface_states(config, network)
     return [_interface(config, network, config.nodes[node], state) for node, state in states.items()]
 
 
-def _interface(config: Config, network: Network, node: Node, state: InterfaceState) -> Plain:
+def _interface(config: Config, network: Network, node: Node, state: InterfaceState) -> InterfaceRow:
     reported = reported_interface(node, network.position)
     unreachable = [
         config.node_name(other) for other in reported.silent if other in config.nodes and config.nodes[other].up
@@ -52,11 +56,3 @@ def _interface(config: Config, network: Network, node: Node, state: InterfaceSta
         "because": failure_reason(config, network, node.id) if state is InterfaceState.FAILED else "",
         "does_not_hear": unreachable if node.up else [],
     }
-
-
-def interface_properties(interface: Plain) -> list[Plain]:
-    """Return the read-only property rows of an interface."""
-    return [
-        {"name": name, "kind": "S", "read_only": True, "value": interface[name.lower()], "object": interface["name"]}
-        for name in ("Name", "Node", "Network", "Adapter", "Address")
-    ]

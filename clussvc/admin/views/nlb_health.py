@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.api.requests import Plain
 from clussvc.model.config import Config
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.resources.farm_state import Farm, FarmHealth, FarmHost, FarmProblem, HostCondition
+
+if TYPE_CHECKING:
+    from clussvc.api.results.nlb import FarmHostRow, FarmHostRule, FarmProblemRow, FarmRow
 
 Status = Mapping[str, Any]
 """A host's answer to the query ``status``. It is empty if the host gave none."""
@@ -17,7 +19,7 @@ RUNNING: Final = (HostCondition.STARTED, HostCondition.DRAINING)
 """The conditions in which only the host itself knows its exact state."""
 
 
-def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Plain:
+def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> FarmRow:
     """Return one farm. ``statuses`` has the answers by case-folded node name."""
     hosts = [_host_row(farm, host, statuses.get(host.node.casefold(), {})) for host in farm.hosts]
     problems = [*farm.problems, *(silent_host(each["node"]) for each in hosts if each["state"] == "unknown")]
@@ -53,11 +55,13 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Plai
     }
 
 
-def unknown_farm_row(config: Config, farm: Farm, node: str) -> Plain:
+def unknown_farm_row(config: Config, farm: Farm, node: str) -> FarmRow:
     """Return one farm as seen by a node that does not follow the log, and whose configuration may be out of date."""
     row = farm_row(config, farm, {})
-    unknown = {"state": "unknown", "serving": False, "because": ""}
-    problem = {
+    for host in row["hosts"]:
+        host.update({"state": "unknown", "serving": False, "because": ""})
+        host["rules"] = [{**rule, "serving": False} for rule in host["rules"]]
+    problem: FarmProblemRow = {
         "code": "nlb-unknown",
         "health": "unknown",
         "node": node,
@@ -69,10 +73,6 @@ def unknown_farm_row(config: Config, farm: Farm, node: str) -> Plain:
         "health": "unknown",
         "headline": f"{node} does not know which hosts of {farm.resource.name} serve.",
         "serving": 0,
-        "hosts": [
-            {**host, **unknown, "rules": [{**rule, "serving": False} for rule in host["rules"]]}
-            for host in row["hosts"]
-        ],
         "rules": [{**rule, "serving": []} for rule in row["rules"]],
         "problems": [problem],
     }
@@ -88,7 +88,7 @@ def silent_host(node: str) -> FarmProblem:
     )
 
 
-def _host_row(farm: Farm, host: FarmHost, status: Status) -> Plain:
+def _host_row(farm: Farm, host: FarmHost, status: Status) -> FarmHostRow:
     state = host.condition.value
     if host.condition in RUNNING:
         own = next((each for each in status.get("hosts", ()) if each["id"] == host.parameters.host), None)
@@ -112,7 +112,7 @@ def _open_connections(status: Status) -> int | None:
     return count
 
 
-def _rule_row(farm: Farm, host: FarmHost, rule: PortRule, status: Status) -> Plain:
+def _rule_row(farm: Farm, host: FarmHost, rule: PortRule, status: Status) -> FarmHostRule:
     live = next((each for each in status.get("rules", ()) if each["title"] == rule.title), None)
     packets = status.get("packets", {}).get("by_rule", {}).get(rule.title, {})
     probe = None

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import time
 from ipaddress import IPv4Address, ip_address
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import Plain
 from clussvc.nlb.config.parameters import HostParameters, InterfaceAddress
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.nlb.config.properties import NlbProperties
 from clussvc.nlb.control import HostAdminState
 from clussvc.nlb.mac import OperationMode, igmp_group, mac_text
+
+if TYPE_CHECKING:
+    from clussvc.api.results.nlb import NlbHost, NlbRule
 
 NOT_USED: Final = "(not used)"
 """Shown for nlb.exe parameters that have no meaning here."""
@@ -24,7 +26,7 @@ _STATES: Final = {
 }
 
 
-def host_row(instance: NlbProperties, one: HostParameters) -> Plain:
+def host_row(instance: NlbProperties, one: HostParameters) -> NlbHost:
     """Return one host with its desired state."""
     shares = [(f"weight:{each.scope.text()}", each.number) for each in one.weights]
     shares += [(f"handling:{each.scope.text()}", each.number) for each in one.handling]
@@ -38,7 +40,7 @@ def host_row(instance: NlbProperties, one: HostParameters) -> Plain:
     }
 
 
-def rule_row(instance: NlbProperties, rule: PortRule, node: str) -> Plain:
+def rule_row(instance: NlbProperties, rule: PortRule, node: str) -> NlbRule:
     """Return one port rule with the weight and priority of the host on that node."""
     here = instance.host(node)
     load = (

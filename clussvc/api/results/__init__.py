@@ -1,1 +1,5 @@
-"""The results of queries. Clients import them only for type checking, so they cost a command no time."""
+"""The results of queries. Declarations, handlers and clients import them only for type checking.
+
+These modules must not use ``from __future__ import annotations``, which hides ``NotRequired`` at run time. Class names
+are unique, because they name the schemas of the HTTP API.
+"""

@@ -19,6 +19,7 @@ from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.mirrors import MIRRORED_DISK, PHYSICAL_DISK
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
+from clussvc.model.user_input import units
 
 PropertyKind = Literal["D", "S", "M"]
 """DWORD (a number), string, multi-string: the letters that ``cluster res /priv`` prints."""
@@ -105,6 +106,12 @@ class TypeDeclaration:
         """Find a property by name (case-insensitive)."""
         wanted = name.casefold()
         return next((known for known in self.private if known.name.casefold() == wanted), None)
+
+    def unit_of(self, known: PropertyInfo) -> str:
+        """Return the unit in which a property is stored; empty if it is not a duration or a size."""
+        if self.package:
+            return units.guessed(known.name, known.kind, known.doc)
+        return units.BUILT_IN.get((self.name, known.name), "")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 DWORD_MAX: Final = 2**32 - 1
 
@@ -149,7 +149,42 @@ A test compares this with the property definitions, which take too long to impor
 SETTINGS: Final[Mapping[str, Quantity]] = {"clusterlogsize": Quantity("MiB")}
 """The same for the cluster's private properties."""
 
-_DECLARED_UNITS: Final = {
+BUILT_IN: Final[Mapping[tuple[str, str], str]] = {
+    (type_name, name): unit
+    for type_name, unit, names in (
+        ("BGP Speaker", "ms", "BfdInterval"),
+        ("BGP Speaker", "s", "HoldTime"),
+        ("Container", "s", "StopTimeout"),
+        ("DHCP Service", "s", "LeaseTime"),
+        ("Distributed Transaction Coordinator", "s", "TransactionTimeout"),
+        ("Health Check", "ms", "Interval Timeout StartPeriod"),
+        ("Kernel NFS Share", "s", "GracePeriod"),
+        ("Leadership", "s", "CopyTimeout"),
+        ("Message Trigger", "s", "TimeLimit"),
+        ("Mirror Replica", "s", "PeerTimeout"),
+        ("Mirror Replica", "MiB", "ResyncRateMB"),
+        ("Network Load Balancing", "ms", "AliveMsgPeriod"),
+        ("Network Load Balancing", "s", "TCPConnectionTimeout IPSecConnectionTimeout DrainSeconds"),
+        ("Network Name", "s", "HostRecordTTL"),
+        ("NFS Share", "s", "GracePeriod"),
+        ("Notify Command", "ms", "Timeout"),
+        ("OCF Agent", "ms", "MonitorStartDelay MonitorTimeout StartTimeout StopTimeout PromoteTimeout"),
+        ("OCF Agent", "ms", "DemoteTimeout NotifyTimeout"),
+        ("PgBouncer Control", "ms", "DrainTimeout PauseTimeout"),
+        ("PostgreSQL Copy", "MiB", "KeepMB CloneRateMB"),
+        ("PostgreSQL Leader", "MiB", "MaxLagMB"),
+        ("PostgreSQL Reader", "ms", "MaxReceiveLag MaxReplayLag"),
+        ("PostgreSQL Reader", "MiB", "MaxReceiveLagMB MaxReplayLagMB"),
+        ("Print Spooler", "s", "JobCompletionTimeout"),
+        ("Scheduled Task", "s", "TimeLimit"),
+        ("Virtual Machine", "MiB", "MemoryMB"),
+        ("Virtual Machine", "s", "ProbeTimeout ShutdownTimeout MigrationTimeout"),
+    )
+    for name in names.split()
+}
+"""The units of the built-in types' private properties. They are kept out of the declarations, which the log stores."""
+
+_UNIT_WORDS: Final = {
     "milliseconds": "ms",
     "seconds": "s",
     "minutes": "min",
@@ -159,14 +194,19 @@ _DECLARED_UNITS: Final = {
 }
 
 
-def declared(name: str, kind: str, doc: str) -> Quantity:
-    """Return the quantity of a type's private property.
+def declared(known: Mapping[str, Any]) -> Quantity:
+    """Return the quantity of a private property in ``ResourceType.types``. Nodes up to 0.3.0 give no unit."""
+    return Quantity(known["unit"] if "unit" in known else guessed(known["name"], known["kind"], known["doc"]))
+
+
+def guessed(name: str, kind: str, doc: str) -> str:
+    """Return the unit of a private property for which none is declared.
 
     A number has a unit if its description starts with the unit or says "in" the unit, or if its name ends with it.
     """
-    words = "|".join(_DECLARED_UNITS)
+    words = "|".join(_UNIT_WORDS)
     found = re.search(rf"(?:^|\bin )({words})\b", doc, re.IGNORECASE) or re.search(r"(MB|KB|Seconds)$", name)
-    return Quantity(_DECLARED_UNITS[found[1].casefold()]) if found and kind == "D" else PLAIN
+    return _UNIT_WORDS[found[1].casefold()] if found and kind == "D" else ""
 
 
 def in_difference(name: str, value: object) -> object:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any, Final
 
@@ -42,10 +43,10 @@ def show_type(call: Call, type: str) -> Screen:
     return Screen(text="\n".join([*tables.facts(facts, call.paint), *table]), data=info)
 
 
-def _default(declared: dict[str, Any]) -> str:
+def _default(declared: Mapping[str, Any]) -> str:
     if declared["required"]:
         return "(required)"
-    quantity = units.declared(declared["name"], declared["kind"], declared["doc"])
+    quantity = units.declared(declared)
     return quantity.shown(tables.text(declared["default"]))
 
 

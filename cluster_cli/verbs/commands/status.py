@@ -55,7 +55,7 @@ def of_group(call: Call, name: str) -> Screen:
     shown = dict(found)
     if replicas := found.get("replica_group"):
         shown["replication"] = overview.replication_of(call.session.call(api.group.health(replicas)))
-    lines = overview.group_details(shown, owners, found.get("at_ms") or time.time_ns() // 1_000_000, call.paint)
+    lines = overview.group_details(shown, owners, time.time_ns() // 1_000_000, call.paint)
     return Screen(text="\n".join(lines), data={**found, "preferred_owners": owners})
 
 

@@ -216,7 +216,7 @@ def test_the_schema_accepts_the_defaults_of_every_type_with_and_without_units(va
         defaults = {known.name: known.default for known in info.private}
         plain = json.loads(json.dumps(defaults))
         shown = {
-            known.name: units.declared(known.name, known.kind, known.doc).shown(known.default)
+            known.name: units.Quantity(info.unit_of(known)).shown(known.default)
             for known in info.private
             if isinstance(known.default, int)
         }

@@ -1,8 +1,11 @@
 """Durations and sizes with units, and the tables that say which properties have them."""
 
+from dataclasses import replace
+
 import pytest
 
 from clussvc.model.properties import PROPERTIES
+from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.user_input import pacemaker_durations, units
 from clussvc.resources.types.catalogue import built_in_declarations
 
@@ -53,15 +56,31 @@ def test_units_of_common_properties_match_the_fields_that_store_them():
 
 def test_built_in_types_declare_the_units_of_their_durations_and_sizes():
     found = {
-        each.name: units.declared(each.name, each.kind, each.doc).unit
-        for info in built_in_declarations()
-        for each in info.private
-        if each.kind == "D"
+        each.name: info.unit_of(each) for info in built_in_declarations() for each in info.private if each.kind == "D"
     }
     measured = ("Interval", "Timeout", "Period", "Time", "TimeLimit", "TTL", "Seconds", "Lag", "MB", "StartDelay")
 
     assert ("s", "ms", "MiB") == (found["LeaseTime"], found["AliveMsgPeriod"], found["MemoryMB"])
     assert {name for name in found if name.endswith(measured)} == {name for name, unit in found.items() if unit}
+
+
+def test_declared_units_agree_with_the_descriptions_from_which_earlier_clients_guess_them():
+    guessed = {
+        (info.name, known.name): units.guessed(known.name, known.kind, known.doc)
+        for info in built_in_declarations()
+        for known in info.private
+    }
+
+    assert {key: unit for key, unit in guessed.items() if unit} == units.BUILT_IN
+
+
+def test_a_unit_is_guessed_only_if_none_is_declared():
+    known = PropertyInfo(name="Wait", kind="D", doc="Seconds to wait.")
+    row = {"name": known.name, "kind": known.kind, "doc": known.doc}
+    built_in = TypeDeclaration(name="Generic Application", description="", private=(known,))
+
+    assert ("", "s") == (built_in.unit_of(known), replace(built_in, package="other").unit_of(known))
+    assert ("ms", "s") == (units.declared(row | {"unit": "ms"}).unit, units.declared(row).unit)
 
 
 @pytest.mark.parametrize(

@@ -143,7 +143,7 @@ def test_fencing_is_offered_as_the_tie_breaker_only_if_both_nodes_have_a_device(
     ],
 )
 def test_the_state_of_fencing(config: Config, state: str) -> None:
-    assert state == dto.quorum_of(config, ALONE)["fencing_tie_breaker"]
+    assert state == dto.quorum_of(config, ALONE, {})["fencing_tie_breaker"]
 
 
 def test_the_cause_of_a_tie_leaves_out_the_remedy() -> None:

@@ -120,7 +120,7 @@ def test_status_shows_suspended_instead_of_the_last_reported_state():
     assert (group["state"], group["node"], group["online"]) == ("Suspended", "N1", 0)
     assert group["because"] == "it has been suspended for 2.5 s, because quorum was lost"
     assert instances.resource_of(CONFIG, CONFIG.resources["address"], view)["state"] == "Suspended"
-    assert [(each.state, each.places, each.troubled) for each in page.lines] == [
-        ("Suspended", ("Suspended", "-"), True)
+    assert [(each["state"], each["places"], each["troubled"]) for each in page["lines"]] == [
+        ("Suspended", ["Suspended", "-"], True)
     ] * 2
-    assert page.sentence == "N1 has no quorum and runs no groups."
+    assert page["sentence"] == "N1 has no quorum and runs no groups."

@@ -1,0 +1,110 @@
+"""Events, differences between configurations, and what is concluded from the history and the logs."""
+
+from typing import NotRequired, TypedDict
+
+from clussvc.api.requests import Encoded
+from clussvc.api.results.cluster import Simulation
+from clussvc.api.results.objects import NodeReply, Value
+from clussvc.groups.adoption import Adoption
+from clussvc.groups.impact.values import Impact
+from clussvc.insight.availability import GroupAvailability
+from clussvc.insight.findings import Finding
+from clussvc.insight.timeline import TimelineRow
+
+AdoptionPlan = Encoded[Adoption]
+FindingRow = Encoded[Finding]
+Outages = Encoded[TimelineRow]
+
+
+class ChangedValue(TypedDict):
+    kind: str
+    object: str
+    name: str
+    old: Value | None
+    new: Value | None
+    partial: bool
+
+
+class EventRow(TypedDict):
+    cursor: int
+    at_ms: int
+    event_id: int
+    severity: str
+    name: str
+    kind: str
+    object: str
+    node: str
+    message: str
+    because: str
+    who: str
+    place: str
+    reason: str
+    changes: list[ChangedValue]
+    undoes: int
+    undone_by: NotRequired[int]
+
+
+class Events(TypedDict):
+    events: list[EventRow]
+    cursor: int
+
+
+class PolledEvents(Events):
+    lost: bool
+
+
+class Preview(TypedDict):
+    changed: bool
+    values: list[ChangedValue]
+    notes: list[str]
+    what_if: Simulation | None
+    impact: Encoded[Impact]
+
+
+class Difference(TypedDict):
+    """A brief difference has only the first three keys."""
+
+    changed: bool
+    digest: str
+    steps: int
+    values: NotRequired[list[ChangedValue]]
+    notes: NotRequired[list[str]]
+    what_if: NotRequired[Simulation | None]
+    impact: NotRequired[Encoded[Impact]]
+    brief: NotRequired[bool]
+    undone: NotRequired[list[str]]
+
+
+class Explained(TypedDict):
+    kind: str
+    parts: list[tuple[str, list[str]]]
+    notes: NotRequired[list[str]]
+
+
+class ShutdownCheck(TypedDict):
+    safe: bool
+    sentences: list[str]
+
+
+class AvailabilityReport(TypedDict):
+    since_ms: int
+    until_ms: int
+    at_ms: int
+    groups: list[Encoded[GroupAvailability]]
+    notes: list[str]
+
+
+class ResourceNeeds(TypedDict):
+    name: str
+    type: str
+    state: str
+    group: str
+    node: str
+    needs: list[str]
+    disks: list[str]
+
+
+class LogPage(NodeReply, total=False):
+    lines: list[str]
+    more: bool
+    redacted: bool
