@@ -30,6 +30,7 @@ from typing import Any, Final, TypeVar, Union, get_args, get_origin
 import msgspec
 
 from clussvc.global_update.format_versions import LATER_FIELDS, NEW_FIELDS, format_of_proposal, later_values
+from clussvc.global_update.recent_requests import without_prose
 from clussvc.global_update.updates import Batch, Proposal, Update
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -70,14 +71,16 @@ _AUTHORED_HEAD: Final = 0x96
 _BATCH: Final = msgspec.msgpack.Decoder(tuple[tuple[str, msgspec.Raw], ...])
 
 
-def _as_dict(value: object) -> object:
-    """Convert a mapping that is not a dict, such as a read-only view, so that it can be encoded."""
+def _as_builtin(value: object) -> object:
+    """Convert a message, or a mapping that is not a dict (such as a read-only view), so that it can be encoded."""
+    if isinstance(value, str):
+        return str(value)
     if isinstance(value, Mapping):
         return dict(value)
     raise TypeError(f"a {type(value).__name__} cannot be encoded")
 
 
-_ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=_as_dict)
+_ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=_as_builtin)
 
 
 # --- proposals -------------------------------------------------------------------------------------------------------
@@ -175,7 +178,7 @@ def decode_config(data: bytes) -> Config:
 
 def config_digest(config: Config) -> str:
     """Return the SHA-256 of the encoded configuration. It is equal on all nodes at the same log index."""
-    return hashlib.sha256(encode_config(config)).hexdigest()
+    return hashlib.sha256(encode_config(without_prose(config))).hexdigest()
 
 
 def digest_of(*parts: object) -> bytes:
@@ -262,7 +265,7 @@ _DECODERS: Final[dict[type[Any], msgspec.msgpack.Decoder[Any]]] = {}
 
 def to_plain(value: object) -> Any:
     """Convert a value to JSON types: dicts with string keys, lists, strings, numbers, booleans and None."""
-    return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=_as_dict))
+    return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=_as_builtin))
 
 
 def from_plain(cls: type[T], plain: object) -> T:

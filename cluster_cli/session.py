@@ -15,7 +15,6 @@ from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.user_input import units
-from clussvc.model.wording import plain_wording
 from cluster_cli import impact, streams
 
 STATUS_PENDING = 997
@@ -42,7 +41,7 @@ class CommandFailed(Exception):
 
     def __init__(self, status: int, message: str, code: str = "failed") -> None:
         super().__init__(message)
-        self.report = Report(code=code, status=status, message=plain_wording(message))
+        self.report = Report(code=code, status=status, message=message)
 
 
 @unique
@@ -309,4 +308,4 @@ STATUS_BY_ERROR = {
 
 def report_of_error(error: ClusterError) -> Report:
     """Convert a connection error to a report."""
-    return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=plain_wording(error.message))
+    return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=error.message)

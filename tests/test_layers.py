@@ -20,7 +20,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 LAYERS = {
     CORE: (
         "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "insight", "health",
-        "constraints", "api",
+        "constraints", "api", "compat",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
@@ -36,7 +36,7 @@ SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "
 """Every adapter may import these."""
 
 MAY_IMPORT = {
-    # Core. Every component may also import the model.
+    # Core. Every component may also import the model and compat.
     "membership": {"quorum", "global_update"},  # Regroup counts votes, and its results are updates.
     "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
     "resources": {"nlb", "global_update"},  # NLB properties are validated here, and replicas propose updates.
@@ -154,7 +154,7 @@ def is_allowed(module: str, imported: str) -> bool:
         return imported == "clussvc" or is_within(imported, *INTERFACES_MAY_IMPORT, *further)
     if other_layer != layer:
         return other_layer < layer
-    return other in {name, "model", *SHARED_ADAPTERS, *MAY_IMPORT.get(name, ())}
+    return other in {name, "model", "compat", *SHARED_ADAPTERS, *MAY_IMPORT.get(name, ())}
 
 
 def test_imports_respect_the_layers():

@@ -38,10 +38,11 @@ def claim_refusal(
     for conflict in (each for each in conflicts if each.key not in known):
         message = f"{_describe(after, conflict)} {_remedy(conflict)}"
         if complete or not conflict.claim.by_default:
-            return Report(
-                code=f"{conflict.claim.kind.replace(' ', '-')}-in-use",
-                status=5057,
-                message=f"{message} Nothing was changed.",
+            return Report.of(
+                f"{conflict.claim.kind.replace(' ', '-')}-in-use",
+                5057,
+                "{message} Nothing was changed.",
+                message=message,
             )
         notes.append(message)
     return None

@@ -33,7 +33,8 @@ from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, 
 from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.api.requests import plain as plain_request
 from clussvc.model.errors import ClusterError
-from clussvc.model.reports import Report, Severity, outcome_unknown
+from clussvc.model.messages import Message, Suggestion
+from clussvc.model.reports import Report, outcome_unknown
 from clussvc.model.user_input.text import read_text
 
 if TYPE_CHECKING:
@@ -177,8 +178,14 @@ def _local_by_name(name: str, here: _UnixEndpoint, directory: Path, call_timeout
         local = f"this machine belongs to cluster {known!r}"
     raise ClusterError(
         "unknown-cluster",
-        f"Cluster {name!r} is unknown: {local}, and there is no certificate directory {directory}. Run 'cluster "
-        "admincert' on a node to create one.",
+        Message(
+            "Cluster {name!r} is unknown: {local}, and there is no certificate directory {directory}. Run '{command}'"
+            " on a node to create one.",
+            name=name,
+            local=local,
+            directory=directory,
+            command=Suggestion("certificate create"),
+        ),
     )
 
 
@@ -256,8 +263,13 @@ class _TlsEndpoint:
         except (OSError, ssl.SSLError) as problem:
             raise ClusterError(
                 "no-certificate",
-                f"The certificate in {self.directory} cannot be used ({problem}). Run 'cluster admincert' on a node "
-                "to create a new one.",
+                Message(
+                    "The certificate in {directory} cannot be used ({problem}). Run '{command}' on a node to create a"
+                    " new one.",
+                    directory=self.directory,
+                    problem=problem,
+                    command=Suggestion("certificate create"),
+                ),
             ) from problem
         where = f"{self.host}:{self.port}"
         try:
@@ -378,9 +390,8 @@ class ClusterClient:
                     raise
                 lost = True
                 if attempt == ATTEMPTS_MAX or time.monotonic() >= until_s:
-                    # The rest of the refusal is about its own attempt, and would claim that nothing was changed.
-                    reason = refused.report.message.partition(". ")[0].removesuffix(".")
-                    detail = f"the last answer was: {reason}"
+                    # The refusal's own sentence is about its attempt, and would claim that nothing was changed.
+                    detail = Message("the last attempt was refused with {last_code}", last_code=refused.report.code)
                     report = outcome_unknown(detail) if undecided else refused.report
                     raise CommandRefused(report) from refused
             except ClusterError as problem:
@@ -458,15 +469,11 @@ class ClusterClient:
             raise ClusterError("bad-answer", "The cluster service sent an answer in an unknown format.", remote=True)
         report = answer.get("report")
         if report is not None:
-            raise CommandRefused(
-                Report(
-                    code=str(report["code"]),
-                    status=int(report["status"]),
-                    message=str(report["message"]),
-                    severity=Severity(report.get("severity", "error")),
-                    force_code=report.get("force_code"),
-                )
-            )
+            if "fields" not in report:
+                from clussvc.compat.answers import released_fields
+
+                report = {**report, "fields": released_fields(str(report["message"]))}
+            raise CommandRefused(Report.from_plain(report))
         self.notes.extend(note for note in answer.get("notes", ()) if note not in self.notes)
         return answer["ok"]
 

@@ -12,6 +12,7 @@ from clussvc.membership.fence_levels import device_defect, disabled_devices, fen
 from clussvc.membership.fencing import level_name
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
@@ -116,7 +117,11 @@ def check_parameters(
     parameters = {name: value for name, value in given.items() if value is not None}
     missing = known.required - {known.former.get(name, name) for name in parameters} - {*RESERVED, "nodename"}
     if missing:
-        return bad_property(owner, ", ".join(sorted(missing)), f"{device.agent} requires it; set it with /priv")
+        return bad_property(
+            owner,
+            ", ".join(sorted(missing)),
+            Message("{agent} requires it; set it with {option}", agent=device.agent, option=Flag("private")),
+        )
     if "validate-all" not in known.actions:
         return None
     try:
@@ -124,10 +129,13 @@ def check_parameters(
     except ClusterError as error:
         if error.code != "fence-parameters":
             raise
-        return Report(
-            code="bad-property",
-            status=87,
-            message=f"{device.agent} cannot use these parameters of {owner}: {error.message}. Nothing was changed.",
+        return Report.of(
+            "bad-property",
+            87,
+            "{agent} cannot use these parameters of {owner}: {message}. Nothing was changed.",
+            agent=device.agent,
+            owner=owner,
+            message=error.message,
         )
     return None
 
@@ -202,11 +210,14 @@ class Fenced:
 
         The report must not claim that nothing was changed, nor invite a retry.
         """
-        return Report(
-            code="fenced-unconfirmed",
-            status=5050 if code == "no-quorum" else 1460,
-            message=f"Fence device {self.level} powered off node {self.node}, but the cluster could not confirm that "
-            f"afterwards ({code}). Check 'cluster node'; if quorum depended on {self.node}, start it again.",
+        return Report.of(
+            "fenced-unconfirmed",
+            5050 if code == "no-quorum" else 1460,
+            "Fence device {level} powered off node {node}, but the cluster could not confirm that afterwards ({code})."
+            " Check 'cluster node'; if quorum depended on {node}, start it again.",
+            level=self.level,
+            node=self.node,
+            code=code,
         )
 
 
@@ -238,9 +249,11 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
         down = NodeFenced(node=node.id, incarnation=node.incarnation, because=because)
         return Fenced(node=node.name, level=name, update=down)
     failures += [f"{each.name}: it is disabled (Enabled=0)" for each in disabled_devices(config, node.id)]
-    message = (
-        f"Node {node.name} could not be fenced: {'; '.join(failures)}. Power it off yourself and confirm that with "
-        f"'cluster node {node.name} /confirmdown'."
+    message = Message(
+        "Node {node} could not be fenced: {failures}. Power it off yourself and confirm that with '{command}'.",
+        node=node.name,
+        failures=Listed(failures, "; "),
+        command=Suggestion("node confirm-down", node.name),
     )
     return Report(code="fencing-failed", status=1, message=message)
 
@@ -250,11 +263,7 @@ def _not_started(node: Node, refusal: Report) -> Report:
     if refusal.code != "outcome-unknown":
         return refusal
     message = f"Node {node.name} was not fenced, because this node could not confirm its quorum."
-    return Report(
-        code="no-quorum",
-        status=5050,
-        message=f"{message} Use a node of the majority. Nothing was changed.",
-    )
+    return Report.of("no-quorum", 5050, "{message} Use a node of the majority. Nothing was changed.", message=message)
 
 
 def _stops_or_restarts(access: ClusterAccess, config: Config, node: Node) -> bool:

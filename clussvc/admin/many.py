@@ -35,6 +35,7 @@ from clussvc.global_update.updates import (
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
+from clussvc.model.messages import Flag, Message, without_outcome
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report, bad_argument
@@ -140,7 +141,10 @@ class WhatIfRun(DryRun):
         return getattr(self._access, name)
 
     def _refused(self) -> ClusterError:
-        return ClusterError("cannot-suppose", "This command does not support /whatif; nothing was done.")
+        return ClusterError(
+            "cannot-suppose",
+            Message("This command does not support {option}; nothing was done.", option=Flag("dry-run")),
+        )
 
 
 def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]) -> Report | None:
@@ -168,13 +172,18 @@ def prepare(
     ClusterError(``too-large``).
     """
     if not 1 <= len(changes) <= CHANGES_MAX:
-        return bad_argument(f"Give 1 to {CHANGES_MAX} changes at once, not {len(changes)}.")
+        return bad_argument("Give 1 to {limit} changes at once, not {count}.", limit=CHANGES_MAX, count=len(changes))
     dry_run = dry_run or DryRun(access)
     before = dry_run.config()
     for position, (object_, method, args, kwargs) in enumerate(changes, start=1):
         call = find(cast("ClusterAccess", dry_run), object_, method)
         if call is None:
-            return bad_argument(f"Change {position}: there is no change {object_[:40]}.{method[:40]}.")
+            return bad_argument(
+                "Change {position}: there is no change {object}.{method}.",
+                position=position,
+                object=object_[:40],
+                method=method[:40],
+            )
         answer: Plain = call(f"{identifier}/{position}", *args, **kwargs)
         if "report" in answer:
             return _batch_refusal(answer["report"], f"{object_}.{method}", args, position, len(changes))
@@ -182,7 +191,7 @@ def prepare(
     if refusal := claim_refusal(access, before, dry_run.config(), dry_run.notes, complete=True):
         if not dry_run.restoring:
             return refusal
-        dry_run.notes.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored anyway.")
+        dry_run.notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
     dry_run.notes += mismatch_notes(before, dry_run.config())
     batch = Batch(updates=tuple(dry_run.updates), whole=access.config().level >= 1)
     # Reject a batch that is too large for a log entry now, instead of after the proposal timeout.
@@ -192,13 +201,14 @@ def prepare(
 
 def _batch_refusal(report: Plain, method: str, args: tuple[Any, ...], position: int, count: int) -> Report:
     """Turn the refusal of one change into the refusal of the batch."""
-    message, name = report["message"], args[0] if args and isinstance(args[0], str) else ""
-    if name.casefold() not in message.casefold():
-        message = f"Cannot {describe_request(method, name)}: {message}"
-    if count > 1:
-        reason = message.removesuffix(" Nothing was changed.")
-        message = f"{reason} This is change {position} of {count}; none of them was made."
-    return Report(code=report["code"], status=report["status"], message=message)
+    refusal, name = Report.from_plain(report), args[0] if args and isinstance(args[0], str) else ""
+    reason = refusal.message
+    if name.casefold() not in reason.casefold():  # For the reader only: the sentence must name the object.
+        reason = Message("Cannot {action}: {refusal}", action=describe_request(method, name), refusal=reason)
+    template = "{refusal} This is change {position} of {changes}; none of them was made." if count > 1 else "{refusal}"
+    shown = without_outcome(reason) if count > 1 else reason
+    message = Message(template, refusal=shown, change=method, position=position, changes=count)
+    return replace(refusal, message=message)
 
 
 Ahead, Supposed = DryRun, WhatIfRun

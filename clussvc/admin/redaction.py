@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.api.arguments import Assigned
@@ -14,7 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.security.redaction import Redactor, texts_of_secret
-from clussvc.model.security.secrets import SECRET_PROPERTIES, embedded_secrets, is_secret_parameter
+from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, embedded_secrets, is_secret_parameter
 from clussvc.model.settings import PROPERTY_BYTES_MAX
 from clussvc.ports import AgentParameters, ClusterAccess
 
@@ -38,8 +38,31 @@ def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value
         return own.redact(known.by_value(text) if by_value else text)
 
     if "report" in answer:
-        return {**answer, "report": {**answer["report"], "message": clean(answer["report"]["message"])}}
+        return {**answer, "report": redact_report(answer["report"], clean)}
     return {**answer, "notes": [clean(each) for each in answer["notes"]]}
+
+
+def redact_report(report: Plain, clean: Callable[[str], str]) -> Plain:
+    """Return a report with its message cleaned, and with every value masked that the message no longer shows."""
+    message = report["message"]
+    cleaned = clean(message)
+
+    def redact(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {name: redact(item) for name, item in value.items()}
+        if isinstance(value, list):
+            return [redact(item) for item in value]
+        text = str(value)
+        own = clean(text)
+        spellings = (text, repr(text)[1:-1]) if text and cleaned != message else ()
+        if any(cleaned.count(spelling) < message.count(spelling) for spelling in spellings):
+            return own if own != text and own in cleaned else MASK
+        return value if own == text else own
+
+    redacted = {**report, "message": cleaned, "fields": redact(report.get("fields", {}))}
+    if cleaned != message:
+        redacted.pop("parts", None)  # A secret may span several parts.
+    return redacted
 
 
 def redactor_of_call(known: Redactor, arguments: object) -> Redactor:

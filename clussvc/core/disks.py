@@ -13,6 +13,7 @@ from clussvc.core.events import CommandArrived
 from clussvc.global_update import updates
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.messages import Message
 from clussvc.model.missing_votes import joined
 from clussvc.model.records import NOBODY
 from clussvc.model.reports import Report
@@ -77,7 +78,10 @@ def refusal_for_space(context: NodeContext, own: HealthFault, command: CommandAr
     if context.coordinator is not None and (command.author == NOBODY or _is_operation(command.update)):
         return None
     names = joined([config.node_name(node) for node in sorted(full)])
-    message = f"The data directory is full or read-only on {names}. Nothing was changed. Free disk space and try again."
+    message = Message(
+        "The data directory is full or read-only on {names}. Nothing was changed. Free disk space and try again.",
+        names=names,
+    )
     return Report(code="disk-full", status=112, message=message)
 
 

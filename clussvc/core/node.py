@@ -79,6 +79,7 @@ from clussvc.core.timing import TimingMonitor
 from clussvc.core.unfencing import Unfencing
 from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
+from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import CreateCluster
 from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, unsupported_reason
 from clussvc.membership.heartbeat_sender import returned_after_ms, short_lease_ms
@@ -504,7 +505,7 @@ class NodeCore:
             context.proposals.log_replaced_unread()
         for request in (*context.proposals.commands, *self._resources.open_requests):
             if request in config.recent:
-                self._conclude(context.proposals.answered(request, config.recent[request], context.now_ms))
+                self._conclude(context.proposals.answered(request, recent_refusal(config, request), context.now_ms))
         context.proposals.clear_own()
 
     def _apply_config(self, config: Config, initial_snapshot: bytes = b"") -> None:

@@ -184,7 +184,7 @@ class ProposalTracker:
 
     def unencodable(self, request: RequestId, reason: str, now_ms: int) -> list[ProposalResult]:
         """Refuse a proposal that cannot be encoded. The same purpose pauses before it is proposed again."""
-        refusal = reports.bad_argument(f"The change cannot be stored: {reason}.")
+        refusal = reports.bad_argument("The change cannot be stored: {reason}.", reason=reason)
         if self._commands.pop(request, None) is not None:
             return [Reply(request=request, refusal=refusal)]
         purposes = [purpose for purpose, (waiting, _) in self._own.items() if waiting == request]

@@ -1,105 +1,134 @@
 """Refusals that only updates can produce. :mod:`clussvc.model.reports` has the general ones.
 
-Do not reword a message that ``apply`` can return: it is stored in the replicated configuration. Change what users see
-in :mod:`clussvc.model.wording` instead.
+Before you reword one, read :mod:`clussvc.compat.refusals`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
+from clussvc.model.messages import Listed, Suggestion
 from clussvc.model.reports import Report
 
 
 def no_cluster() -> Report:
     """An update arrived before the cluster was created."""
-    return Report(
-        code="no-cluster", status=5052, message="There is no cluster yet; 'cluster NAME /create' founds one. Try then."
+    return Report.of(
+        "no-cluster",
+        5052,
+        "There is no cluster yet; create one with '{command}'.",
+        "no-cluster",
+        command=Suggestion("create", "NAME"),
     )
 
 
 def core_group(name: str) -> Report:
     """The built-in group cannot be deleted."""
-    return Report(
-        code="core-group",
-        status=5026,
-        message=f"Group {name!r} belongs to the cluster itself and cannot be deleted; it may be renamed.",
+    return Report.of(
+        "core-group",
+        5026,
+        "Group {name!r} is the built-in cluster group and cannot be deleted, only renamed.",
+        "core-group",
+        name=name,
     )
 
 
 def owner_exists(resource: str, node: str) -> Report:
     """The node is already a possible owner."""
-    return Report(
-        code="object-exists",
-        status=5010,
-        message=f"Node {node} is a possible owner of {resource!r} already; nothing needs to be done.",
+    return Report.of(
+        "object-exists",
+        5010,
+        "Node {node} is already a possible owner of {resource!r}.",
+        "owner-exists",
+        node=node,
+        resource=resource,
     )
 
 
 def owner_not_listed(resource: str, node: str) -> Report:
     """The node is not a possible owner."""
-    return Report(
-        code="owner-not-found",
-        status=5071,
-        message=f"Node {node} is no possible owner of {resource!r};"
-        f" 'cluster res \"{resource}\" /listowners' lists them.",
+    return Report.of(
+        "owner-not-found",
+        5071,
+        "Node {node} is not a possible owner of {resource!r}. To list them: {command}",
+        "owner-not-listed",
+        node=node,
+        resource=resource,
+        command=Suggestion("resource show", resource),
     )
 
 
 def last_possible_owner(resource: str, node: str) -> Report:
     """The resource would have no possible owner left."""
-    return Report(
-        code="last-owner",
-        status=5071,
-        message=f"Node {node} is the last possible owner of {resource!r}; add another one with /addowner first.",
+    return Report.of(
+        "last-owner",
+        5071,
+        "Node {node} is the last possible owner of {resource!r}; add another possible owner first.",
+        "last-possible-owner",
+        node=node,
+        resource=resource,
     )
 
 
 def different_owners(resource: str, group: str, owner: str, target: str, target_owner: str, *, to: str) -> Report:
     """The target group has a different owner. ``to`` is the node that the resource's own group could move to."""
-    option = f"/moveto:{to}" if to else "/moveto"
-    return Report(
-        code="different-owners",
-        status=5016,
-        message=f"Resource {resource!r} cannot go from group {group!r} on {owner} to group {target!r} on"
-        f" {target_owner}: both must be on one node; move one of them first ('cluster group \"{group}\" {option}').",
+    return Report.of(
+        "different-owners",
+        5016,
+        "Resource {resource!r} cannot move from group {group!r} on {owner} to group {target!r} on {target_owner}: both"
+        " must be on one node; move one of them first ({command}).",
+        "different-owners" if to else "different-owners-no-node",
+        resource=resource,
+        group=group,
+        owner=owner,
+        target=target,
+        target_owner=target_owner,
+        to=to,
+        command=Suggestion("group move", group, to or "NODE"),
     )
 
 
 def replica_out_of_sync(group: str, node: str, reason: str) -> Report:
     """The replica on the node may lack commits, so it cannot become the primary."""
-    return Report(
-        code="not-in-step",
-        status=5071,
-        message=f"Group {group!r} cannot go to {node}: {reason}.",
+    return Report.of(
+        "not-in-step", 5071, "Group {group!r} cannot go to {node}: {reason}.", group=group, node=node, reason=reason
     )
 
 
 def still_voter(node: str) -> Report:
     """A node must lose its vote before it is evicted."""
-    return Report(
-        code="node-votes",
-        status=5009,
-        message=f"Node {node} still counts among the voters; its vote is taken away first, then it can be evicted.",
+    return Report.of(
+        "node-votes",
+        5009,
+        "Node {node} still has a vote. It can be evicted once its vote has been removed.",
+        "still-voter",
+        node=node,
     )
 
 
 def node_is_stopping(node: str) -> Report:
     """The node is stopping and accepts no groups."""
-    return Report(
-        code="node-stopping",
-        status=5073,
-        message=f"Node {node} is being stopped and takes no groups; choose another or start it again afterwards.",
+    return Report.of(
+        "node-stopping",
+        5073,
+        "Node {node} is stopping and accepts no groups. Choose another node, or start it again after it has stopped.",
+        "node-is-stopping",
+        node=node,
     )
 
 
 def property_changed(owner: str, name: str, present: str, expected: str) -> Report:
     """A compare-and-set failed: a property does not have the expected value."""
-    return Report(
-        code="property-changed",
-        status=5023,
-        message=f"Property {name} of {owner} is {present}, not {expected} as the change expects; somebody else was"
-        " first. Nothing was changed: read it again, and decide anew.",
+    return Report.of(
+        "property-changed",
+        5023,
+        "Property {name} of {owner} is {present}, not {expected} as the change expects, because another change came"
+        " first. Nothing was changed; read it again and retry.",
+        "property-changed",
+        name=name,
+        owner=owner,
+        present=present,
+        expected=expected,
     )
 
 
@@ -110,165 +139,206 @@ def nested_batch() -> Report:
 
 def batch_too_long(count: int, limit: int) -> Report:
     """A batch contains too many updates."""
-    return Report(
-        code="bad-argument", status=87, message=f"A batch of {count} updates is too long; send at most {limit} at once."
+    return Report.of(
+        "bad-argument",
+        87,
+        "A batch of {count} updates is too long; send at most {limit} at once.",
+        count=count,
+        limit=limit,
     )
 
 
 def last_internal_network(network: str) -> Report:
     """No internal network would be left."""
-    return Report(
-        code="last-internal-network",
-        status=5066,
-        message=f"Network {network!r} is the last internal one; without it the nodes could not hear each other. Give"
+    return Report.of(
+        "last-internal-network",
+        5066,
+        "Network {network!r} is the last internal network; without it the nodes could not reach each other. Give"
         " another network the role 1 or 3 first.",
+        "last-internal-network",
+        network=network,
     )
 
 
 def network_needed(network: str, reason: str) -> Report:
     """Some nodes can reach each other only over this network."""
-    return Report(
-        code="network-needed",
-        status=5066,
-        message=f"Network {network!r} must stay internal: {reason}. Repair that first, or give another network the"
-        " role 1 or 3.",
+    return Report.of(
+        "network-needed",
+        5066,
+        "Network {network!r} must stay internal: {reason}. Repair that first, or give another network the role 1 or 3.",
+        network=network,
+        reason=reason,
     )
 
 
 def not_internal(network: str) -> Report:
     """Only internal networks have a priority."""
-    return Report(
-        code="network-not-internal",
-        status=5060,
-        message=f"Network {network!r} is not internal, so it has no place in their order; its role would have to be 1"
-        " or 3.",
+    return Report.of(
+        "network-not-internal",
+        5060,
+        "Network {network!r} is not internal, so it has no priority. Set its role to 1 or 3 first.",
+        "not-internal",
+        network=network,
     )
 
 
 def instance_read_only(kind: str, name: str, parent: str) -> Report:
     """An instance of a parallel group cannot be changed directly."""
-    command = "group" if kind == "group" else "res"
-    return Report(
-        code="instance-fixed",
-        status=5016,
-        message=f"The {kind} {name!r} is an instance of {parent!r} and has its properties from there; change"
-        f" {parent!r} instead ('cluster {command} \"{parent}\" ...').",
+    return Report.of(
+        "instance-fixed",
+        5016,
+        "The {kind} {name!r} is an instance of {parent!r} and inherits its properties; change {parent!r} instead.",
+        "group-instance-read-only" if kind == "group" else "resource-instance-read-only",
+        kind=kind,
+        name=name,
+        parent=parent,
     )
 
 
 def instance_required(kind: str, name: str, instances: Sequence[str]) -> Report:
     """The operation applies to one instance, not to the whole parallel group."""
     known = ", ".join(instances[:12]) or "there is none now"
-    return Report(
-        code="instance-wanted",
-        status=5016,
-        message=f"The {kind} {name!r} runs in instances; say which of them is meant, by its name or by the node that"
-        f" has it: {known}{', ...' if len(instances) > 12 else ''}.",
+    return Report.of(
+        "instance-wanted",
+        5016,
+        "The {kind} {name!r} has instances; choose one by its name or its node: {known}{detail}.",
+        "instance-required",
+        kind=kind,
+        name=name,
+        known=known,
+        detail=", ..." if len(instances) > 12 else "",
     )
 
 
 def instance_on_node(group: str, node: str, other: str) -> Report:
     """A node runs at most one instance of a group."""
-    return Report(
-        code="instance-exists",
-        status=5071,
-        message=f"Group {group!r} cannot run on {node}, where {other!r} is or goes: a node runs one instance of a"
-        " parallel group. Choose another node.",
+    return Report.of(
+        "instance-exists",
+        5071,
+        "Group {group!r} cannot run on {node}, where {other!r} is running or moving to: a node runs only one instance"
+        " of a parallel group. Choose another node.",
+        "instance-on-node",
+        group=group,
+        node=node,
+        other=other,
     )
 
 
 def name_reserved_for_instance(kind: str, name: str, parent: str) -> Report:
     """The name is reserved for an instance."""
-    return Report(
-        code="object-exists",
-        status=5010,
-        message=f"The name {name!r} of a {kind} and that of an instance of {parent!r} would be the same; choose"
-        " another name.",
+    return Report.of(
+        "object-exists",
+        5010,
+        "The name {name!r} of a {kind} conflicts with the name of an instance of {parent!r}; choose another name.",
+        "name-reserved-for-instance",
+        name=name,
+        kind=kind,
+        parent=parent,
     )
 
 
 def too_long_for_instances(kind: str, name: str) -> Report:
     """The names of instances would be too long."""
-    return Report(
-        code="bad-name",
-        status=87,
-        message=f"The name of the {kind} {name[:32]!r}... is too long for a parallel group, whose instances add '#' and"
-        " a number to it; shorten it by 3 characters ('/rename').",
+    return Report.of(
+        "bad-name",
+        87,
+        "The name of the {kind} {name!r}... is too long for a parallel group, whose instances add '#' and a number to"
+        " it; shorten it by 3 characters.",
+        "too-long-for-instances",
+        kind=kind,
+        name=name[:32],
     )
 
 
 def group_type_in_use(name: str, wanted: str, reason: str) -> Report:
     """The GroupType can change only while the group is offline."""
-    return Report(
-        code="group-in-use",
-        status=5016,
-        message=f"Group {name!r} cannot become {wanted} now: {reason}. Take it offline first"
-        f" ('cluster group \"{name}\" /offline').",
+    return Report.of(
+        "group-in-use",
+        5016,
+        "Group {name!r} cannot become {wanted} now: {reason}. Take it offline first ({command}).",
+        "group-type-in-use",
+        name=name,
+        wanted=wanted,
+        reason=reason,
+        command=Suggestion("group stop", name),
     )
 
 
 def instances_left(name: str, instances: Sequence[str]) -> Report:
     """The instances of a former parallel group have not stopped yet."""
-    return Report(
-        code="group-in-use",
-        status=5016,
-        message=f"Group {name!r} still has instances, which are being stopped: {', '.join(instances[:12])}. Try again"
-        " when they are gone.",
+    return Report.of(
+        "group-in-use",
+        5016,
+        "Group {name!r} still has instances, which are being stopped: {instances}. Try again when they are gone.",
+        name=name,
+        instances=Listed(instances[:12]),
     )
 
 
 def core_group_not_parallel(name: str) -> Report:
     """The built-in group cannot be parallel."""
-    return Report(
-        code="core-group",
-        status=5026,
-        message=f"Group {name!r} belongs to the cluster itself and runs on one node; make another group parallel.",
+    return Report.of(
+        "core-group",
+        5026,
+        "Group {name!r} is the built-in cluster group and cannot be parallel; use another group.",
+        "core-group-not-parallel",
+        name=name,
     )
 
 
 def cannot_move_parallel_resource(resource: str, group: str) -> Report:
     """A resource cannot move into or out of a parallel group."""
-    return Report(
-        code="parallel-group",
-        status=5016,
-        message=f"Resource {resource!r} cannot leave or join the parallel group {group!r}; delete it, and create it in"
-        " the other group.",
+    return Report.of(
+        "parallel-group",
+        5016,
+        "Resource {resource!r} cannot leave or join the parallel group {group!r}; delete it, and create it in the"
+        " other group.",
+        resource=resource,
+        group=group,
     )
 
 
 def instance_elsewhere(group: str, owner: str, node: str) -> Report:
     """The group is not on the node that the command names."""
-    return Report(
-        code="not-on-node",
-        status=5016,
-        message=f"Group {group!r} is not a parallel group and is on {owner}, not on {node}. Omit the node.",
+    return Report.of(
+        "not-on-node",
+        5016,
+        "Group {group!r} is not a parallel group and is on {owner}, not on {node}. Omit the node.",
+        group=group,
+        owner=owner,
+        node=node,
     )
 
 
 def quorum_in_batch() -> Report:
     """A change to another log must be the only update of its entry."""
-    return Report(
-        code="quorum-in-batch",
-        status=87,
-        message="Another quorum cannot be chosen in one step with other changes; give it a step of its own.",
+    return Report.of(
+        "quorum-in-batch",
+        87,
+        "The quorum cannot be changed together with other changes; change it separately.",
+        "quorum-in-batch",
     )
 
 
 def quorum_change_unfinished(nodes: list[str]) -> Report:
     """Some nodes may still use leases from the majority that preceded the quorum disk."""
-    return Report(
-        code="quorum-changing",
-        status=5068,
-        message="The last change of the quorum is not finished: the quorum disk has not granted a lease yet to"
-        f" {', '.join(nodes)}. Try again in a few seconds; if a node is gone, start it, or cut its power and confirm"
-        " that ('cluster node NAME /confirmdown').",
+    return Report.of(
+        "quorum-changing",
+        5068,
+        "The previous quorum change is not finished: the quorum disk has not yet granted a lease to {nodes}. Try again"
+        " in a few seconds. If a node is down, start it, or power it off and confirm that ('{command}').",
+        "quorum-change-unfinished",
+        nodes=Listed(nodes),
+        command=Suggestion("node confirm-down", "NAME"),
     )
 
 
 def quorum_changed() -> Report:
     """The change was prepared for another quorum generation or another set of voters."""
-    return Report(
-        code="stale",
-        status=5068,
-        message="The quorum or the voters were changed meanwhile; look at them with 'cluster /quorum' and try again.",
+    return Report.of(
+        "stale",
+        5068,
+        "The quorum or the voters have changed in the meantime; check them with '{command}' and try again.",
+        "quorum-changed",
+        command=Suggestion("quorum show"),
     )

@@ -29,6 +29,7 @@ from clussvc.model.config import (
     Resource,
 )
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
 from clussvc.model.resources.resource_type import TypeDeclaration
@@ -666,10 +667,10 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
         if values == "":
             return ()
         if not isinstance(values, tuple) or not all(isinstance(item, str) for item in values):
-            return BadValue(reason=f"{value!r} is not a list of texts")
+            return BadValue(reason=Message("{value!r} is not a list of strings", "not-list-strings", value=value))
         return values if _bytes_of(values) <= PROPERTY_BYTES_MAX else _too_long()
     if not isinstance(value, str):
-        return BadValue(reason=f"{value!r} is not a text")
+        return BadValue(reason=Message("{value!r} is not a string", "not-string", value=value))
     if _bytes_of(value) > PROPERTY_BYTES_MAX:
         return _too_long()
     if definition.form == "profile":
@@ -679,7 +680,11 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
         return (
             chosen
             if chosen in definition.choices
-            else BadValue(reason=f"{value!r} is none of {', '.join(definition.choices)}")
+            else BadValue(
+                reason=Message(
+                    "{value!r} is not one of {choices}", "not-a-choice", value=value, choices=Listed(definition.choices)
+                )
+            )
         )
     return value
 
@@ -692,9 +697,15 @@ def default_at_level(definition: PropertyDef, level: int) -> PropertyValue:
 def profile_at_level(value: str, level: int) -> Timing | BadValue:
     """Return the timing for a value of TimingProfile, or why the functional level does not allow the value."""
     if level >= 2:
-        return parse_profile(value) or BadValue(reason=f"{value!r} is none of {PROFILE_CHOICES}")
+        return parse_profile(value) or BadValue(
+            reason=Message("{value!r} is not one of {choices}", "not-a-choice", value=value, choices=PROFILE_CHOICES)
+        )
     timing = RELEASED_PROFILES.get(value.lower())
-    return timing or BadValue(reason=f"{value!r} is none of {', '.join(RELEASED_PROFILES)}")
+    return timing or BadValue(
+        reason=Message(
+            "{value!r} is not one of {choices}", "not-a-choice", value=value, choices=Listed(RELEASED_PROFILES)
+        )
+    )
 
 
 def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
@@ -834,13 +845,23 @@ def private_changes(
             return bad_property(owner, name[:PROPERTY_NAME_LENGTH_MAX], problem)
         merged[key] = int(value) if isinstance(value, int) else value
     if len(merged) > PRIVATE_PROPERTIES_MAX:
-        return bad_property(owner, next(reversed(merged)), f"there are {PRIVATE_PROPERTIES_MAX} already, the maximum")
+        return bad_property(
+            owner,
+            next(reversed(merged)),
+            Message(
+                "there can be at most {limit} private properties", "too-many-properties", limit=PRIVATE_PROPERTIES_MAX
+            ),
+        )
     return merged
 
 
 def _private_problem(name: str, value: PropertyValue) -> str | None:
     if not 1 <= len(name) <= PROPERTY_NAME_LENGTH_MAX or not is_printable(name) or name != name.strip():
-        return f"a name has 1 to {PROPERTY_NAME_LENGTH_MAX} printable characters and no blank at either end"
+        return Message(
+            "a name has 1 to {limit} printable characters and no space at either end",
+            "property-name-form",
+            limit=PROPERTY_NAME_LENGTH_MAX,
+        )
     if isinstance(value, int) and not -(2**31) <= value <= ULONG_MAX:
         return f"{value} does not fit into 64 bits"
     if _bytes_of(value) > PROPERTY_BYTES_MAX:

@@ -15,6 +15,7 @@ from typing import Final
 
 from clussvc.model.config import Checkpoint, Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.model.resources.checkpoint_size import checkpoint_size
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
@@ -47,17 +48,21 @@ def normalize_path(path: str) -> str:
 
 
 def path_problem(path: str) -> str:
-    """Return why the path cannot be checkpointed, as the end of a sentence; empty if it can.
-
-    ``apply`` refuses with these texts, so their wording is frozen.
-    """
+    """Return why the path cannot be checkpointed, as the end of a sentence; empty if it can."""
     if _WINDOWS_PATH.match(path):
-        return "is of Windows; name the file or folder in which the program keeps its settings here, such as /etc/NAME"
+        return Message(
+            "is a Windows path or registry key; name the file or directory that holds the program's settings on Linux,"
+            " such as /etc/NAME",
+            "windows-path-registry",
+        )
     if not path.startswith("/") or len(path) > PATH_LENGTH_MAX or "\0" in path:
-        return "is no absolute path of a file or folder"
+        return Message("is not the absolute path of a file or directory", "not-absolute-path")
     parts = path.split("/")[1:]
     if len(parts) < 2 or "" in parts or "." in parts or ".." in parts:
-        return "cannot follow a resource; name a file or folder below one of the system's, such as /etc/NAME"
+        return Message(
+            "cannot be a checkpoint; name a file or directory below a top-level directory, such as /etc/NAME",
+            "cannot-checkpoint-name",
+        )
     return ""
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
+from clussvc.compat.refusals import released_text
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import (
     DWORD_MAX,
@@ -120,7 +121,7 @@ _RULES: Final[Mapping[str, Callable[[Mapping[str, PropertyValue]], tuple[str, ..
     "Generic Script": lambda values: check_absolute(values, "ScriptFilepath"),
     "Generic Service": check_service,
     "IP Address": lambda values: check_ip_address(values, prefix_max=31),
-    BALANCING: lambda values: tuple(problem.rstrip(".") for problem in read_properties(values)[1]),
+    BALANCING: lambda values: tuple(released_text(problem).rstrip(".") for problem in read_properties(values)[1]),
 }
 
 

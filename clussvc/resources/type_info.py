@@ -19,7 +19,6 @@ from clussvc.model.resources.resource_type import (
     complete_private,
     missing_values,
 )
-from clussvc.model.wording import plain_wording
 
 Claim = ExclusiveClaim
 """The documented name of :class:`ExclusiveClaim`."""
@@ -56,4 +55,4 @@ def check_private(info: ResourceTypeInfo, values: Mapping[str, PropertyValue]) -
     problems = (*check_kinds(info, values), *missing_values(info, values))
     if not problems and info.check is not None:
         problems = info.check(complete_private(info, values)) or ()
-    return tuple(map(plain_wording, problems))
+    return tuple(problems)

@@ -10,6 +10,7 @@ import ipaddress
 import re
 from collections.abc import Mapping
 
+from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import DWORD_MAX
 
@@ -46,11 +47,25 @@ def check_ip_address(values: Mapping[str, PropertyValue], *, prefix_max: int = 3
     if prefix is None:
         problems.append(f"SubnetMask is {mask!r}; give a mask such as 255.255.255.0 or a prefix length such as 24")
     elif not 1 <= prefix <= prefix_max:
-        problems.append(f"SubnetMask is {mask!r}; its prefix length must lie in 1..{prefix_max}")
+        problems.append(
+            Message(
+                "SubnetMask is {mask!r}; its prefix length must be in the range 1..{prefix_max}",
+                "subnetmask-prefix-length",
+                mask=mask,
+                prefix_max=prefix_max,
+            )
+        )
     elif address is not None and prefix < 31:
         network = ipaddress.IPv4Network((address, prefix), strict=False)
         if address in (network.network_address, network.broadcast_address):
-            problems.append(f"Address {address} is the network or broadcast address of {network}, not a host's")
+            problems.append(
+                Message(
+                    "Address {address} is the network or broadcast address of {network}, not a host address",
+                    "address-network-broadcast",
+                    address=address,
+                    network=network,
+                )
+            )
     return (*problems, *_check_interface(values))
 
 
@@ -69,7 +84,13 @@ def check_ipv6_address(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     elif address.is_multicast or address.is_unspecified or address.is_loopback or address.ipv4_mapped is not None:
         problems.append(f"Address is {address}; a host cannot have that address")
     elif address == network.network_address and prefix < 127:
-        problems.append(f"Address {address} means any router of {network}, not a host")
+        problems.append(
+            Message(
+                "Address {address} is the subnet-router anycast address of {network}, not a host address",
+                address=address,
+                network=network,
+            )
+        )
     elif address.is_link_local and not values.get("Network"):
         problems.append(f"Address is {address}, which exists on each interface: name one in the property Network")
     return (*problems, *_check_interface(values))

@@ -530,7 +530,7 @@ class Runtime:
             proposal = Proposal(request=request, proposer=self._node, at_ms=0, update=update, author=author)
             codec.encode_proposal(proposal)
         except ClusterError as error:
-            return Report(code=error.code, status=87, message=f"The change cannot be made: {error.message}.")
+            return Report.of(error.code, 87, "The change cannot be made: {message}.", message=error.message)
         waiting = _PendingReply()
         with self._replies_lock:
             if request in self._replies:

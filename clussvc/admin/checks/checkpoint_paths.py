@@ -36,7 +36,7 @@ def path_refusal(
     if isinstance(access, DryRun) and access.restoring:
         notes += problems
         return None
-    return bad_argument(f"{problems[0]} Nothing was changed.") if problems else None
+    return bad_argument("{problems} Nothing was changed.", problems=problems[0]) if problems else None
 
 
 def _inspect_on_owner(

@@ -85,5 +85,5 @@ def busy_provider_refusal(config: Config, group: Group) -> Report | None:
         )
         if problem := next(problems, None):
             message = f"Group {group.name!r} depends on {provider.name!r}, and would start it. {problem.summary}"
-            return Report(code=problem.code, status=5023, message=f"{message}; finish or revert that first.")
+            return Report.of(problem.code, 5023, "{message}; finish or revert that first.", message=message)
     return None

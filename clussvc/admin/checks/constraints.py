@@ -11,6 +11,7 @@ from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.placement import constraint_obstacle
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
+from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
 
 
@@ -34,7 +35,13 @@ def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report 
     remedy = f"'cluster explain \"{group.name}\"' lists the nodes that can take it."
     if leader is not None:
         remedy = f"Move {leader.name} instead, and {group.name} follows."
-    message = f"Group {group.name!r} cannot move to {where}: {'; '.join(map(str, dict.fromkeys(reasons)))}. {remedy}"
+    message = Message(
+        "Group {group!r} cannot move to {where}: {reasons}. {remedy}",
+        group=group.name,
+        where=where,
+        reasons=Listed(map(str, dict.fromkeys(reasons)), "; "),
+        remedy=remedy,
+    )
     return Report(code="constraint-not-met", status=5071, message=message)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from clussvc.admin.handlers.base import Refused
 from clussvc.model.config import Config, Resource
+from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
 from clussvc.resources.load_balancing import rules_following
 
@@ -14,17 +15,22 @@ def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool
     left = members if whole_group else [balancer]
     doomed = {each.id for each in left}
     if dependents := [each.name for each in members if each.id not in doomed and balancer.id in each.depends_on]:
-        message = (
-            f"{balancer.name!r} cannot be deleted, because these resources depend on it: {', '.join(dependents)}. "
-            "Remove the dependencies, or add /all to delete the whole group."
+        message = Message(
+            "{balancer!r} cannot be deleted, because these resources depend on it: {dependents}. Remove the"
+            " dependencies, or add /all to delete the whole group.",
+            balancer=balancer.name,
+            dependents=Listed(dependents),
         )
         raise Refused(Report(code="dependents-exist", status=5001, message=message))
     for each in left:
         for other, rule in rules_following(config, each):
             if other.id not in doomed:
-                message = (
-                    f"{each.name!r} cannot be deleted, because port rule '{rule.title}' of {other.name!r} follows it. "
-                    "First use 'nlb rule' to remove that rule or to set it without a resource."
+                message = Message(
+                    "{name!r} cannot be deleted, because port rule '{rule}' of {other!r} follows it. First use 'nlb"
+                    " rule' to remove that rule or to set it without a resource.",
+                    name=each.name,
+                    rule=rule.title,
+                    other=other.name,
                 )
                 raise Refused(Report(code="resource-followed", status=5001, message=message))
     ordered: list[Resource] = []

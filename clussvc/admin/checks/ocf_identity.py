@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from clussvc.model.config import Config, Resource
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.ocf_agents import (
@@ -50,7 +51,13 @@ def instance_refusal(config: Config, resource: Resource, changes: Changes) -> Re
         level = _SINCE_LEVEL.get(key.casefold(), 0)
         if config.level < level and value not in (None, ""):
             return bad_property(
-                owner, key, f"it needs functional level {level}; upgrade all nodes, then 'cluster /upgrade'"
+                owner,
+                key,
+                Message(
+                    "it needs functional level {level}; upgrade all nodes, then '{command}'",
+                    level=level,
+                    command=Suggestion("upgrade finish"),
+                ),
             )
     if name and (other := _resource_with_identity(config, resource, name)) is not None:
         reason = (

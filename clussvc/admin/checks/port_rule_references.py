@@ -6,6 +6,7 @@ from clussvc.admin.handlers.base import Refused
 from clussvc.global_update.apply.cluster import rename
 from clussvc.global_update.updates import Batch, DeleteResource, Rename, SetResourceProperties, Update
 from clussvc.model.config import Config, Resource
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.resources.load_balancing import rules_after_rename, rules_following
 
@@ -34,9 +35,11 @@ def delete_update(config: Config, resource: Resource) -> Update:
     followers = rules_following(config, resource) if resource.instance_of is None else []
     if followers:
         rules = ", ".join(f"'{rule.title}' of {balancer.name!r}" for balancer, rule in followers)
-        message = (
-            f"Resource {resource.name!r} cannot be deleted, because these port rules follow it and would accept no "
-            f"traffic: {rules}. First use 'nlb rule' to remove each rule or to set it without a resource."
+        message = Message(
+            "Resource {resource!r} cannot be deleted, because these port rules follow it and would accept no traffic:"
+            " {rules}. First use 'nlb rule' to remove each rule or to set it without a resource.",
+            resource=resource.name,
+            rules=rules,
         )
         raise Refused(Report(code="resource-followed", status=5001, message=message))
     return DeleteResource(resource=resource.id)

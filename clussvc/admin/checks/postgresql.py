@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from clussvc.model.config import Config, Resource
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.durability import node_entries
 from clussvc.resources.known_types import find_type
@@ -29,7 +30,10 @@ def postgresql_refusal(config: Config, resource: Resource, names: Iterable[str])
     given = {name.casefold(): resource.private.get(name) for name in names}
     known = (*_OF_LEVEL_1[info.name].split(), "Discard")
     if config.level < 2 and "leaderaddress" in given and not str(given["leaderaddress"] or "").strip():
-        reason = "it can be empty only from functional level 2 on. Upgrade all nodes and run 'cluster /upgrade'"
+        reason: str = Message(
+            "it can be empty only from functional level 2 on. Upgrade all nodes and run '{command}'",
+            command=Suggestion("upgrade finish"),
+        )
         return bad_property(owner, "LeaderAddress", reason)
     for each in info.private:
         value = given.get(each.name.casefold())
@@ -37,7 +41,15 @@ def postgresql_refusal(config: Config, resource: Resource, names: Iterable[str])
             continue
         if config.level < 2:
             reason = "it needs functional level 2, because older nodes do not know it"
-            return bad_property(owner, each.name, f"{reason}. Upgrade all nodes and run 'cluster /upgrade'")
+            return bad_property(
+                owner,
+                each.name,
+                Message(
+                    "{reason}. Upgrade all nodes and run '{command}'",
+                    reason=reason,
+                    command=Suggestion("upgrade finish"),
+                ),
+            )
         if each.name in _NODE_LISTS:
             nodes = [node.name for node in config.nodes.values()]
             allowed = {*map(str.casefold, nodes), *node_entries(before.private if before else {}, each.name)}

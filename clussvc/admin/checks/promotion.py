@@ -14,6 +14,7 @@ from clussvc.groups.switchover import forced_position, running_reports
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resources.replicas.exclusions import node_options
@@ -32,8 +33,10 @@ def force_refusal(config: Config, primary: Resource) -> Report | None:
     if config.level >= 2 or not uses_scores(config, primary):
         return None
     return bad_argument(
-        f"Forcing {primary.name!r} past the promotion score of its agent needs functional level 2."
-        " Upgrade all nodes and run 'cluster /upgrade', or repair the data so that the agent sets a score."
+        "Forcing {primary!r} past the promotion score of its agent needs functional level 2. Upgrade all nodes and run"
+        " '{command}', or repair the data so that the agent sets a score.",
+        primary=primary.name,
+        command=Suggestion("upgrade finish"),
     )
 
 
@@ -52,8 +55,11 @@ def ban_refusal(config: Config, primary: Resource, node: NodeId) -> Report | Non
         return None
     name, group = config.node_name(node), config.groups[primary.group].name
     return bad_argument(
-        f'The replica on {name} {ban}. Allow its promotion first: cluster postgresql configure-node "{group}" {name}'
-        " --promotable --delay 0"
+        'The replica on {name} {ban}. Allow its promotion first: cluster postgresql configure-node "{group}" {name}'
+        " --promotable --delay 0",
+        name=name,
+        ban=ban,
+        group=group,
     )
 
 
@@ -65,9 +71,12 @@ def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool =
     for resource in config.resources_of(group.id):
         wanted = replace(resource, persistent_state=True) if online else resource
         if (reason := promotion_obstacle(config, wanted, node)) is not None:
-            message = (
-                f"Group {group.name!r} cannot move to {config.node_name(node)}: {reason}. 'cluster explain "
-                f'"{group.name}"\' lists the nodes that can take it.'
+            message = Message(
+                "Group {group!r} cannot move to {node}: {reason}. 'cluster explain \"{group}\"' lists the nodes that"
+                " can take it.",
+                group=group.name,
+                node=config.node_name(node),
+                reason=reason,
             )
             return Report(code="not-a-candidate", status=5071, message=message)
     return None

@@ -38,4 +38,11 @@ def survivor_refusal(config: Config, view: LiveView, node: Node, *, confirming: 
     else:
         cause = f"neither /fence nor /confirmdown can replace the vote of {peer.name}"
     advice = "" if "/confirmdown" in view.tie else f" {survivor_advice(config, view, peer)}"
-    return Report(code="no-quorum", status=5050, message=f"Nothing was changed. {name} has no quorum; {cause}.{advice}")
+    return Report.of(
+        "no-quorum",
+        5050,
+        "Nothing was changed. {name} has no quorum; {cause}.{advice}",
+        name=name,
+        cause=cause,
+        advice=advice,
+    )

@@ -28,6 +28,7 @@ from clussvc.health.primary_address import REPLICA_TYPE
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.messages import without_outcome
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import INTERFACE_PROPERTIES, Remark, split_remarks
 from clussvc.model.resources.ocf_agents import INSTANCE
@@ -52,7 +53,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
         notes += local_account_notes(config, resource) if refusal is None else ()
         notes += probe_port_notes(config.resources.get(resource.id), resource)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
-        notes.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored anyway.")
+        notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
         return None
     return refusal
 

@@ -8,6 +8,7 @@ from clussvc.admin.checks.quorum_checks import refusal_without_quorum, witness_p
 from clussvc.global_update.updates import SetWitness, SetWitnessCredential
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import Flag, Message, Suggestion
 from clussvc.model.reports import Report
 from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
 from clussvc.model.witness_url import daemon_client_name, is_store_url, parse_store_url
@@ -29,7 +30,14 @@ def choose_witness(
         return reports.witness_refused(error.message)
     for node, problem in witness_problems(access, witness, credential).items():
         if problem and is_store and not force:
-            return reports.witness_refused(f"{node} cannot use it: {problem}. Use /force to accept that")
+            return reports.witness_refused(
+                Message(
+                    "{node} cannot use it: {problem}. Use {option} to accept that",
+                    node=node,
+                    problem=problem,
+                    option=Flag("force"),
+                )
+            )
         if problem:
             notes.append(f"{node} cannot use the new witness, so it cannot break a tie: {problem}.")
         elif problem is None and is_store:
@@ -43,7 +51,8 @@ def choose_credential(access: ClusterAccess, credential: str, *, force: bool) ->
     witness = config.witness
     if not is_store_url(witness.path):
         return reports.bad_argument(
-            "The cluster has no witness that takes a credential. Set one with: cluster /quorum /witness:URL"
+            "The cluster has no witness that takes a credential. Set one with: {command}",
+            command=Suggestion("quorum set-witness", "URL"),
         )
     own, given = daemon_client_name(config.witness_credential), daemon_client_name(credential)
     if own and given and own != given:

@@ -54,6 +54,7 @@ from clussvc.api.signatures import argument_types
 from clussvc.codec import from_plain, to_plain
 from clussvc.global_update import updates
 from clussvc.global_update.apply.certificates import is_revoked
+from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.indirect_stops import indirect_stop_notes
 from clussvc.model import reports
@@ -61,6 +62,7 @@ from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config, Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
@@ -156,20 +158,20 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
                 if request is not None:
                     request = self.bound_request_id(request, declared.name, arguments)
                     if request in self.config.recent:
-                        return self.answer(self.config.recent[request])
+                        return self.answer(recent_refusal(self.config, request))
                 result = method(self, **arguments)
                 if changes:
                     return self.answer(self.execute(result, request))
                 return {"ok": to_plain(result), "notes": dto.notes_of(self.access.view(), self.config)}
             except Refused as refused:
-                return {"report": dto.report_of(refused.report)}
+                return {"report": refused.report.to_plain()}
             except ClusterError as error:
                 return {"report": dto.error_of(error)}
             except Exception:
                 # A bug. Log the traceback, and tell the client only where to find it.
                 log.exception("admin.defect in %s", declared.name)
                 message = f"An internal error occurred in {declared.name}; see the service log for details."
-                return {"report": {"code": "internal-error", "status": 1, "message": message, "severity": "error"}}
+                return {"report": Report(code="internal-error", status=1, message=message).to_plain()}
 
         return cast(Exposed, Pyro5.server.expose(call))
 
@@ -187,7 +189,7 @@ def _with_chunking(handler: Handler, respond: Callable[..., Plain], args: tuple[
         if "uploaded" in kwargs:
             args, kwargs = handler.transfers.uploaded()
     except Refused as refused:
-        return {"report": dto.report_of(refused.report)}
+        return {"report": refused.report.to_plain()}
     except ClusterError as error:
         return {"report": dto.error_of(error)}
     return handler.transfers.fit(respond(*args, **kwargs))
@@ -209,7 +211,12 @@ def _checked(declared: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any
     try:
         bound = _signature_of(declared.function).bind(*args, **kwargs)
     except TypeError as problem:
-        raise Refused(reports.bad_argument(f"{declared.name}: {problem}.")) from problem
+        unexpected = sorted(kwargs.keys() - _signature_of(declared.function).parameters.keys())
+        raise Refused(
+            reports.bad_argument(
+                "{method}: {problem}.", method=declared.name, problem=problem, unexpected_arguments=unexpected
+            )
+        ) from problem
     hints = argument_types(declared)
     checked = {}
     bound.apply_defaults()  # A retry may spell out a default, and is still the same request.
@@ -217,7 +224,9 @@ def _checked(declared: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any
         try:
             checked[name] = from_plain(hints[name], value)
         except ClusterError as problem:
-            message = f"{declared.name}: argument {name}: {problem.message}"
+            message = Message(
+                "{name}: argument {other_name}: {message}", name=declared.name, other_name=name, message=problem.message
+            )
             raise Refused(reports.bad_argument(message)) from problem
     return checked
 
@@ -258,9 +267,10 @@ class Handler:
     def require(self, role: Role) -> None:
         """Refuse a caller that has a lower role or whose certificate or session is no longer valid."""
         if self.caller.key and is_locked_out(self.config, self.caller):
-            message = (
-                f"This certificate of {self.caller.who} was revoked. Run 'cluster admincert' on a node to create a "
-                "new one."
+            message = Message(
+                "This certificate of {who} was revoked. Run '{command}' on a node to create a new one.",
+                who=self.caller.who,
+                command=Suggestion("certificate create"),
             )
             raise Refused(Report(code="access-denied", status=5, message=message))
         if self.caller.session and self.caller.role is None:
@@ -275,9 +285,12 @@ class Handler:
         if all(each <= ends_ms for each in self.access.clocks_ms(CLOCKS_AGE_MS)):
             return
         if has_expired(ends_ms, self.access.clocks_ms(CLOCKS_RECENT_MS), nodes):
-            message = (
-                f"The certificate of {self.caller.who} expired on {stamp(ends_ms)[:10]} according to the clocks of "
-                "most nodes. Run 'cluster admincert' on a node to create a new one."
+            message = Message(
+                "The certificate of {who} expired on {date} according to the clocks of most nodes. Run '{command}' on"
+                " a node to create a new one.",
+                who=self.caller.who,
+                date=stamp(ends_ms)[:10],
+                command=Suggestion("certificate create"),
             )
             raise Refused(Report(code="access-denied", status=5, message=message))
 
@@ -287,10 +300,11 @@ class Handler:
             return
         refusal = self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS)
         if refusal is not None:
-            message = (
-                f"{what} is only issued to a remote client by a node that has quorum, and "
-                f"{self.config.node_name(self.access.node_id())} cannot confirm its quorum. Connect to another node, "
-                "or run the command on the node itself."
+            message = Message(
+                "{what} is only issued to a remote client by a node that has quorum, and {node} cannot confirm its"
+                " quorum. Connect to another node, or run the command on the node itself.",
+                what=what,
+                node=self.config.node_name(self.access.node_id()),
             )
             raise Refused(replace(refusal, code="no-quorum", message=message))
         self.require(Role.READ_ONLY)
@@ -314,7 +328,9 @@ class Handler:
     def checked_reason(self, given: object, arguments: object = ()) -> str:
         """Return the text of /reason, without known secrets and those among the change's ``arguments``."""
         if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
-            raise Refused(reports.bad_argument(f"A reason must be a text of at most {REASON_LENGTH_MAX} characters."))
+            raise Refused(
+                reports.bad_argument("A reason must be a text of at most {limit} characters.", limit=REASON_LENGTH_MAX)
+            )
         if not given:
             return ""
         reason, redactor = sanitize(" ".join(given.split())), self.access.redactor()
@@ -337,7 +353,7 @@ class Handler:
                 # The refusal may be due to an earlier attempt of this request that has just been applied.
                 if request not in self.config.recent:
                     raise
-                return self.config.recent[request]
+                return recent_refusal(self.config, request)
         proposed = cast(Update, update)
         if (refusal := level_refusal(self.config, proposed)) is not None:
             return refusal
@@ -375,7 +391,7 @@ class Handler:
         """Build the answer to a change."""
         notes, self.notes = self.notes, []
         if refusal is not None:
-            return {"report": dto.report_of(refusal)}
+            return {"report": refusal.to_plain()}
         return {"ok": None, "notes": notes}
 
     # --- names ----------------------------------------------------------------------------------------------------
@@ -412,7 +428,12 @@ class Handler:
         other = next((word for word, named in lookups.items() if word != kind and named(name) is not None), None)
         if other is None:
             return missing
-        message = f"There is no {kind} {name!r}, but there is a {other} with that name; see 'cluster {other} --help'."
+        message = Message(
+            "There is no {kind} {name!r}, but there is a {other} with that name; see 'cluster {other} --help'.",
+            kind=kind,
+            name=name,
+            other=other,
+        )
         return replace(missing, message=message)
 
     def network(self, name: str) -> Network:

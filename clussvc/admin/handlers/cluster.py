@@ -54,6 +54,7 @@ from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.properties import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
@@ -125,10 +126,18 @@ class ClusterHandler(Handler):
         known = {each.value: each for each in Operation}
         wanted = known.get(operation)
         if wanted is None:
-            raise Refused(reports.bad_argument(f"Unknown operation {operation[:40]!r}; use one of {', '.join(known)}."))
+            raise Refused(
+                reports.bad_argument(
+                    "Unknown operation {operation!r}; use one of {known}.",
+                    operation=operation[:40],
+                    known=Listed(known),
+                )
+            )
         if wait_ms < 0 or bool(names) == (wanted.kind in ("quorum", "cluster")):
             raise Refused(
-                reports.bad_argument(f"Give the names that {operation!r} applies to, and a wait of 0 ms or more.")
+                reports.bad_argument(
+                    "Give the names that {operation!r} applies to, and a wait of 0 ms or more.", operation=operation
+                )
             )
         answer = wait_for_operation(
             self.access, lambda: self._progress(wanted, names or []), min(wait_ms, POLL_WAIT_MS_MAX)
@@ -186,7 +195,10 @@ class ClusterHandler(Handler):
     @makes(api.cluster.shut_down)
     def shut_down(self) -> Update:
         if self.config.level < 2:
-            message = "Stopping the whole cluster needs functional level 2; run 'cluster /upgrade' first."
+            message = Message(
+                "Stopping the whole cluster needs functional level 2; run '{command}' first.",
+                command=Suggestion("upgrade finish"),
+            )
             raise Refused(reports.Report(code="not-supported", status=50, message=message))
         stops = tuple(updates.StopNode(node=node.id) for node in self.config.nodes.values() if node.up)
         return updates.Batch(updates=stops, whole=True)
@@ -208,11 +220,17 @@ class ClusterHandler(Handler):
     def set_quorum(self, kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", force: bool = False) -> Update:
         known = {each.value: each for each in QuorumKind}
         if kind and kind not in known:
-            raise Refused(reports.bad_argument(f"Unknown quorum type {kind!r}; use one of {', '.join(known)}."))
+            raise Refused(
+                reports.bad_argument(
+                    "Unknown quorum type {kind!r}; use one of {known}.", kind=kind, known=Listed(known)
+                )
+            )
         present = self.config.quorum
         wanted = known[kind] if kind else QuorumKind.DISK if place else present.kind
         if place and wanted is not QuorumKind.DISK:
-            raise Refused(reports.bad_argument(f"A {wanted.value} has no path; leave /path out."))
+            raise Refused(
+                reports.bad_argument("A {wanted} has no path; omit {option}.", wanted=wanted.value, option=Flag("path"))
+            )
         same = wanted is present.kind if not place else False
         if not place and wanted is QuorumKind.DISK and same and hold_ms:
             self._check_leases(replace(present, hold_ms=max(0, hold_ms)))
@@ -246,7 +264,7 @@ class ClusterHandler(Handler):
     def renew_log(self) -> Update:
         present = self.config.quorum
         if not present.replicated:
-            raise Refused(reports.bad_argument(f"A {present.kind.value} has no Raft log to renew."))
+            raise Refused(reports.bad_argument("A {kind} has no Raft log to renew.", kind=present.kind.value))
         quorum = Quorum(kind=present.kind, generation=present.generation + 1)
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version, anew=True)
 
@@ -291,7 +309,9 @@ class ClusterHandler(Handler):
     @answers(api.cluster.make_join_token)
     def make_join_token(self, node_name: str, valid_s: int) -> str:
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
-            raise Refused(reports.bad_argument(f"A token can be valid for 1 to {TOKEN_VALID_S_MAX} seconds."))
+            raise Refused(
+                reports.bad_argument("A token can be valid for 1 to {limit} seconds.", limit=TOKEN_VALID_S_MAX)
+            )
         self.require_quorum_if_remote("A join token")
         created = self.access.make_join_token(node_name=node_name, valid_s=valid_s)
         if isinstance(created, Report):
@@ -304,7 +324,9 @@ class ClusterHandler(Handler):
         found = find_role(role)
         if found is None:
             known = ", ".join(each.word for each in Role)
-            raise Refused(reports.bad_argument(f"There is no role {role!r}; the roles are: {known}."))
+            raise Refused(
+                reports.bad_argument("There is no role {role!r}; the roles are: {known}.", role=role, known=known)
+            )
         if not name or len(name) > 64 or not name.isprintable() or "/" in name:
             raise Refused(reports.bad_name("administrator", name, "use 1 to 64 printable characters without '/'"))
         self.require_quorum_if_remote("A certificate")
@@ -316,7 +338,8 @@ class ClusterHandler(Handler):
         if is_revoked(self.config, name, created["id"]):
             raise Refused(
                 reports.bad_argument(
-                    f"A new certificate for {name} is valid only if the cluster records it, which needs quorum."
+                    "A new certificate for {name} is valid only if the cluster records it, which needs quorum.",
+                    name=name,
                 )
             )
         if all(each.key != created["id"] for each in self.config.certificates):
@@ -404,7 +427,7 @@ class ClusterHandler(Handler):
     @answers(api.cluster.overview)
     def overview(self, lines: int = 200, unless: int = -1) -> ClusterPage:
         if not 0 <= lines <= LINES_MAX:
-            raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
+            raise Refused(reports.bad_argument("Request 0 to {limit} lines.", limit=LINES_MAX))
         view, config = self.access.view(), self.config
         page = None
         if view.index != unless or _may_differ_from_log(view):
@@ -435,7 +458,11 @@ class ClusterHandler(Handler):
             case ("resource", "fail"):
                 return ResourceFails(resource=self.resource(name).id)
         known = "node NAME down|pause|resume|up, network|site NAME down, group NAME moveto [NODE], resource NAME fail"
-        raise Refused(reports.bad_argument(f"{kind} {event} cannot be simulated; use one of: {known}."))
+        raise Refused(
+            reports.bad_argument(
+                "{kind} {event} cannot be simulated; use one of: {known}.", kind=kind, event=event, known=known
+            )
+        )
 
     @staticmethod
     def _wall_ms() -> int:

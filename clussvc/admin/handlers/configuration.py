@@ -209,11 +209,16 @@ class ConfigurationHandler(Handler):
                 return changes, [*missing_secrets(self.config, document), *ignored_values(self.config, document)][:20]
             return self._changes_to_event(cursor)
         except BadDocument as problem:
-            raise Refused(bad_argument(f"The document cannot be applied: {problem}.")) from problem
+            raise Refused(bad_argument("The document cannot be applied: {problem}.", problem=problem)) from problem
         except HistoryIncomplete as problem:
             remedy = "Apply a file that was exported at that time (cluster /apply:FILE)"
             raise Refused(
-                bad_argument(f"The configuration at event {cursor} cannot be restored: {problem}. {remedy}.")
+                bad_argument(
+                    "The configuration at event {cursor} cannot be restored: {problem}. {remedy}.",
+                    cursor=cursor,
+                    problem=problem,
+                    remedy=remedy,
+                )
             ) from problem
 
     def _changes_to_backup(self, document: Plain, *, prune: bool) -> tuple[list[Change], list[str]]:

@@ -11,6 +11,7 @@ from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Handler, Refused, answers
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Plain
+from clussvc.model.messages import Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_argument
 
@@ -71,7 +72,11 @@ class ConsoleAccess(Handler):
     def end_sessions(self, which: str, why: str = "") -> Sessions:
         self.reason = self.checked_reason(why)
         if not which:
-            raise Refused(bad_argument("Give a session id or a user name; 'cluster /sessions' lists them."))
+            raise Refused(
+                bad_argument(
+                    "Give a session id or a user name; '{command}' lists them.", command=Suggestion("session list")
+                )
+            )
         found = self._query_all_nodes({"end": which})
         for each in found["sessions"]:
             message = f"Console session {each['id']} of {each['who']} on {each['node']} was ended."

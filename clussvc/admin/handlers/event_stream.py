@@ -29,7 +29,9 @@ class EventStreamHandler(Handler):
     @answers(api.event_stream.poll)
     def poll(self, cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> PolledEvents:
         if not 1 <= limit <= POLL_EVENTS_MAX or cursor < 0 or wait_ms < 0:
-            raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events after a cursor of 0 or more."))
+            raise Refused(
+                reports.bad_argument("Request 1 to {limit} events after a cursor of 0 or more.", limit=POLL_EVENTS_MAX)
+            )
         only = self._with_members(only)
         # Move the cursor past filtered events, or every later poll would return at once.
         known = self.access.history(after=cursor, limit=1, only=Selection(newest=True)) if only != EVERYTHING else []
@@ -76,7 +78,7 @@ class EventStreamHandler(Handler):
     @answers(api.event_stream.newest)
     def newest(self, limit: int, only: Selection = EVERYTHING) -> Events:
         if not 1 <= limit <= POLL_EVENTS_MAX:
-            raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events."))
+            raise Refused(reports.bad_argument("Request 1 to {limit} events.", limit=POLL_EVENTS_MAX))
         shown = self.access.history(after=0, limit=limit, only=replace(self._with_members(only), newest=True))
         last = shown or self.access.history(after=0, limit=1, only=Selection(newest=True))
         changed = next((each.cursor for each in shown if each.record.changes), 0)

@@ -63,7 +63,9 @@ class FenceHandler(Handler):
     def agent(self, name: str) -> FenceAgent:
         used = {each.agent for each in self.config.fence_devices.values()}
         if name not in used and name not in self.access.fence_agents():
-            raise Refused(reports.bad_argument(f"The fence agent {name[:100]!r} is not installed on this node."))
+            raise Refused(
+                reports.bad_argument("The fence agent {name!r} is not installed on this node.", name=name[:100])
+            )
         known = self.access.fence_agent(name)
         # The parameter that selects the machine defaults to the node's name.
         required = known.required - {known.machine_parameter}

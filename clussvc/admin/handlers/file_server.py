@@ -14,6 +14,7 @@ from clussvc.api.requests import Plain
 from clussvc.groups.providers import NAME_TYPE, providers_of
 from clussvc.model import reports
 from clussvc.model.config import Resource
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
 from clussvc.model.resources import domains
 from clussvc.model.resources.dependency_expression import format_expression
@@ -47,14 +48,20 @@ class FileServerHandler(Handler):
             own = [each for each in servers if each.name.casefold() == name.casefold()]
             servers = own or [each for each in servers if config.groups[each.group].name.casefold() == name.casefold()]
             if not servers:
-                message = f"There is no File Server {name!r}, nor such a group with one. See: cluster file-server list"
+                message = Message(
+                    "There is no File Server {name!r}, nor such a group with one. See: cluster file-server list",
+                    name=name,
+                )
                 raise Refused(Report(code="resource-not-found", status=5007, message=message))
         return [self._described(each) for each in sorted(servers, key=lambda each: each.name)]
 
     @answers(api.file_server.start_job)
     def start_job(self, server: str, node: str, job_id: str, name: str, arguments: str, values: str = "{}") -> Plain:
         if self.config.level < 2:
-            message = "Active Directory needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
+            message = Message(
+                "Active Directory needs functional level 2. Upgrade every node, then run '{command}'.",
+                command=Suggestion("upgrade finish"),
+            )
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
         try:
             given, changed = dict(json.loads(arguments)), dict(json.loads(values))
@@ -66,12 +73,15 @@ class FileServerHandler(Handler):
             self.catch_up()
         resource, target = self.resource(server), self.node(node).name
         if resource.type != domains.FILE_SERVER:
-            raise Refused(reports.bad_argument(f"Resource {resource.name!r} is not a File Server."))
+            raise Refused(reports.bad_argument("Resource {resource!r} is not a File Server.", resource=resource.name))
         found = self._described(resource)
         if name != "check" and (found["owner"] != target or not found["disk_online"]):
-            message = (
-                f"The StateFolder of {resource.name!r} is not online on {target}. Start its disk, and repeat the "
-                f'command: cluster resource start "{found["disk"] or resource.name}"'
+            message = Message(
+                "The StateFolder of {resource!r} is not online on {target}. Start its disk, and repeat the command:"
+                ' cluster resource start "{disk}"',
+                resource=resource.name,
+                target=target,
+                disk=found["disk"] or resource.name,
             )
             raise Refused(Report(code="not-online", status=_STATUS_INVALID_STATE, message=message))
         complete = {**complete_private(self.type_info(resource.type), resource.private), **changed}
@@ -92,7 +102,11 @@ class FileServerHandler(Handler):
             raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
         answer = self.access.inquire({"topic": domains.DOMAIN_JOB_TOPIC, "id": job_id, **more}, [node])[node]
         if "silent" in answer:
-            message = f"{node} did not answer: {answer['silent']}. Repeat the command when the node is up."
+            message = Message(
+                "{node} did not answer: {problem}. Repeat the command when the node is up.",
+                node=node,
+                problem=answer["silent"],
+            )
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
         return dict(answer["state"])
 

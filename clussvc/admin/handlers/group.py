@@ -40,6 +40,7 @@ from clussvc.health.observed import is_current, observed
 from clussvc.health.report import group_report, problem_rows
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.states import MoveCause
 from clussvc.resources.checkpoints import unsaved_warnings
@@ -204,7 +205,12 @@ class GroupHandler(Handler):
         group, other = self.group(name), self.group(provider).name
         if other not in group.provider_names:
             known = ", ".join(dict.fromkeys(group.provider_names)) or "no group"
-            message = f"Group {group.name!r} does not depend on {other!r}; it depends on {known}."
+            message = Message(
+                "Group {group!r} does not depend on {other!r}; it depends on {known}.",
+                group=group.name,
+                other=other,
+                known=known,
+            )
             raise Refused(Report(code="dependency-not-found", status=5002, message=message))
         present = {kind: names for kind in KINDS if other in (names := getattr(group, kind.field))}
         return _set_providers(

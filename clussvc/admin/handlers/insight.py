@@ -43,6 +43,7 @@ from clussvc.insight.timing_findings import timing_findings
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import Listed, Message
 from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.service_log.lines import format_time
@@ -77,7 +78,7 @@ class InsightHandler(Handler):
     @answers(api.insight.health)
     def health(self, lines_max: int = 200, matching: str = "") -> ClusterReport:
         if not 0 <= lines_max <= LINES_MAX:
-            raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
+            raise Refused(reports.bad_argument("Request 0 to {limit} lines.", limit=LINES_MAX))
         config = self.config
         found = assess_with_history(self.access, config)
         tolerance = recent_tolerance(config, found)
@@ -91,7 +92,7 @@ class InsightHandler(Handler):
         if about not in ABOUT or at_ms < 0:
             raise Refused(
                 reports.bad_argument(
-                    f"'about' must be one of {', '.join(ABOUT[1:])} or empty, and the time must be after 1970."
+                    "'about' must be one of {about} or empty, and the time must be after 1970.", about=Listed(ABOUT[1:])
                 )
             )
         target = self._find_object(name, kind) if name else None
@@ -174,7 +175,7 @@ class InsightHandler(Handler):
         known = {each.name.casefold(): each.name for each in named}
         near = difflib.get_close_matches(name.casefold()[:80], known, 1)
         remedy = f"did you mean {known[near[0]]!r}?" if near else "'cluster status' shows the nodes and groups."
-        message = f"There is no group, resource, node or network {name!r}; {remedy}"
+        message = Message("There is no group, resource, node or network {name!r}; {remedy}", name=name, remedy=remedy)
         raise Refused(replace(reports.group_not_found(name), message=message))
 
     def _explain_service(self, target: Group | Resource, about: str, at_ms: int, node: str) -> Sections:

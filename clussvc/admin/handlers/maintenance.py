@@ -12,9 +12,10 @@ from clussvc import api
 from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, answers, makes
 from clussvc.admin.handlers.console_access import ConsoleAccess
 from clussvc.admin.handlers.request_ids import find_request
+from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role
-from clussvc.admin.views import dto
 from clussvc.api.requests import Plain
+from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import (
     Batch,
     RecordCertificate,
@@ -28,6 +29,7 @@ from clussvc.insight.rolling_upgrade import next_steps
 from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
 from clussvc.model.config import Group
 from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_argument
 
 if TYPE_CHECKING:
@@ -95,7 +97,12 @@ class UpkeepHandler(ConsoleAccess):
     @makes(api.upkeep.revoke)
     def revoke(self, name: str, key: str = "") -> Update:
         if not 0 < len(name) <= WHO_LENGTH_MAX or not name.isprintable():
-            raise Refused(bad_argument("Give the name in the certificate; 'cluster admincert /list' shows the names."))
+            raise Refused(
+                bad_argument(
+                    "Give the name in the certificate; '{command}' shows the names.",
+                    command=Suggestion("certificate list"),
+                )
+            )
         if all(each.name.casefold() != name.casefold() for each in self.config.certificates):
             self.notes.append(f"No certificate of {name} is recorded; check that the name is spelled as it was issued.")
         return RevokeCertificate(name=name, key=key.casefold())
@@ -104,12 +111,10 @@ class UpkeepHandler(ConsoleAccess):
     def outcome(self, request: str) -> RequestOutcome:
         self.catch_up()
         config = self.config
-        recent, found = config.recent, find_request(config, self.request_id(request))
-        refusal = None if found is None else recent[found]
-        if refusal is not None:
-            refusal = replace(refusal, message=self.access.redactor().by_pattern(refusal.message))
-        shown = None if refusal is None else dto.report_of(refusal)
-        return {"known": found is not None, "refusal": shown, "among": len(recent)}
+        known = find_request(config, self.request_id(request))
+        refusal = None if known is None else recent_refusal(config, known)
+        shown = None if refusal is None else redact_report(refusal.to_plain(), self.access.redactor().by_pattern)
+        return {"known": known is not None, "refusal": shown, "among": len(config.recent)}
 
     @answers(api.upkeep.backup)
     def backup(self, offset: int = 0) -> BackupPiece:
@@ -151,7 +156,12 @@ class UpkeepHandler(ConsoleAccess):
     def rotate_keys(self, dry: bool = False, why: str = "") -> KeyRotation:
         self.reason = self.checked_reason(why)
         if not self.config.level:
-            raise Refused(bad_argument("Nodes of earlier releases cannot rotate keys; run 'cluster /upgrade' first."))
+            raise Refused(
+                bad_argument(
+                    "Nodes of earlier releases cannot rotate keys; run '{command}' first.",
+                    command=Suggestion("upgrade finish"),
+                )
+            )
         nodes, caller = self._key_states(), self.caller
         number, unfinished = rotation_number(nodes), any(each.steps % STEPS for each in nodes.values())
         valid_names = {each.name for each in self.config.certificates if not each.revoked}
@@ -192,5 +202,7 @@ class UpkeepHandler(ConsoleAccess):
 
 
 def _rotation_incomplete(reason: str) -> Report:
-    message = f"{reason}. The old keys are still accepted and the cluster keeps running; repeat the command."
+    message = Message(
+        "{reason}. The old keys are still accepted and the cluster keeps running; repeat the command.", reason=reason
+    )
     return Report(code="keys-not-exchanged", status=5037, message=message)

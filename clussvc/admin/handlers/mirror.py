@@ -10,6 +10,7 @@ from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.api.requests import encoded
 from clussvc.health.mirrors import mirrors
 from clussvc.model import reports
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
 from clussvc.model.resources.mirrors import MIRROR_TOPIC
 
@@ -29,7 +30,9 @@ class MirrorHandler(Handler):
         known = mirrors(self.config)
         found = [each for each in known if not name or name.casefold() in (each.name.casefold(), each.group.casefold())]
         if name and not found:
-            message = f"There is no mirrored disk {name!r}, nor such a group with one. See: cluster mirror list"
+            message = Message(
+                "There is no mirrored disk {name!r}, nor such a group with one. See: cluster mirror list", name=name
+            )
             raise Refused(Report(code="mirror-not-found", status=_STATUS_NOT_FOUND, message=message))
         return [*map(encoded, found)]
 
@@ -45,12 +48,17 @@ class MirrorHandler(Handler):
         file_system: str = "",
     ) -> DiskCheck:
         if self.config.level < 2:
-            message = "A mirrored disk needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
+            message = Message(
+                "A mirrored disk needs functional level 2. Upgrade every node, then run '{command}'.",
+                command=Suggestion("upgrade finish"),
+            )
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
         try:
             ipaddress.ip_network(network or "::", strict=False)
         except ValueError as error:
-            raise Refused(reports.bad_argument(f"{network!r} is not a network, such as 10.0.1.0/24.")) from error
+            raise Refused(
+                reports.bad_argument("{network!r} is not a network, such as 10.0.1.0/24.", network=network)
+            ) from error
         name = self.node(node).name
         question = {
             "topic": MIRROR_TOPIC,
@@ -63,7 +71,11 @@ class MirrorHandler(Handler):
         }
         answer = self.access.inquire(question, [name])[name]
         if "silent" in answer:
-            message = f"{name} did not answer: {answer['silent']}. Repeat the command when the node is up."
+            message = Message(
+                "{name} did not answer: {problem}. Repeat the command when the node is up.",
+                name=name,
+                problem=answer["silent"],
+            )
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
         checked = {key: answer[key] for key in ("problems", "size_bytes", "has_data", "address")}
         return cast("DiskCheck", {"node": name, **checked})

@@ -111,12 +111,14 @@ class NlbHandler(Handler):
             parsed = self._rule(rule, bound_to, probe)
             if what == "add" and parsed.title.casefold() in known:
                 raise Refused(
-                    reports.bad_argument(f"Port rule '{parsed.title}' already exists; use 'set' to replace it.")
+                    reports.bad_argument(
+                        "Port rule '{rule}' already exists; use 'set' to replace it.", rule=parsed.title
+                    )
                 )
             if what == "set" and parsed.title.casefold() not in known:
                 raise Refused(_not_found(f"There is no port rule '{parsed.title}'; use 'add' to create it."))
             if what not in ("add", "set"):
-                raise Refused(reports.bad_argument(f"Unknown action {what!r}; use add, remove or set."))
+                raise Refused(reports.bad_argument("Unknown action {what!r}; use add, remove or set.", what=what))
             known[parsed.title.casefold()] = parsed
         return self._set(resource, "PortRules", tuple(one.text() for one in sort_rules(known.values())))
 
@@ -140,7 +142,9 @@ class NlbHandler(Handler):
         single = {rule.mode is FilteringMode.SINGLE for rule in selected}
         if len(single) != 1:
             raise Refused(
-                reports.bad_argument(f"{ports} matches rules with different filtering modes; select one rule.")
+                reports.bad_argument(
+                    "{ports} matches rules with different filtering modes; select one rule.", ports=ports
+                )
             )
         kind = "handling" if single == {True} else "weight"
         former = one.handling if kind == "handling" else one.weights
@@ -150,7 +154,7 @@ class NlbHandler(Handler):
         elif value.isdecimal() and len(value) <= 3:
             changed = (*others, RuleNumber(scope=scope, number=int(value)))
         else:
-            raise Refused(reports.bad_argument(f"{value!r} is neither a number nor 'equal'."))
+            raise Refused(reports.bad_argument("{value!r} is neither a number nor 'equal'.", value=value))
         one = replace(one, handling=changed) if kind == "handling" else replace(one, weights=changed)
         return self._set_hosts(resource, instance, [*(each for each in instance.hosts if each.node != one.node), one])
 
@@ -159,7 +163,11 @@ class NlbHandler(Handler):
         resource, instance = self.nlb_cluster(name)
         member = self.node(node)
         if instance.host(member.name) is not None:
-            raise Refused(reports.bad_argument(f"{member.name} is already a host of {instance.address}."))
+            raise Refused(
+                reports.bad_argument(
+                    "{member} is already a host of {address}.", member=member.name, address=instance.address
+                )
+            )
         used = {one.host for one in instance.hosts}
         number = priority or str(next(each for each in range(1, 99) if HostId(each) not in used))
         parsed = parse_host(f"{member.name} priority={number}" + (f" dip={dip}" if dip else ""))
@@ -176,7 +184,11 @@ class NlbHandler(Handler):
         one = self._find_host(instance, node)
         if len(instance.hosts) == 1:
             raise Refused(
-                reports.bad_argument(f"{one.node} is the last host of {instance.address}; delete the resource instead.")
+                reports.bad_argument(
+                    "{node} is the last host of {address}; delete the resource instead.",
+                    node=one.node,
+                    address=instance.address,
+                )
             )
         left = [each for each in instance.hosts if each.node != one.node]
         parameters = self._set_hosts(resource, instance, left)
@@ -428,7 +440,7 @@ class NlbHandler(Handler):
         self, name: str, instance: NlbProperties, command: str, host: str, ports: str
     ) -> list[tuple[HostParameters, AdminState, ControlStatus]]:
         if command not in (*HOST_COMMANDS, *RULE_COMMANDS):
-            raise Refused(reports.bad_argument(f"{command!r} is not a control command."))
+            raise Refused(reports.bad_argument("{command!r} is not a control command.", command=command))
         hosts = [self._find_host(instance, host, name)] if host else instance.hosts
         if not hosts:
             raise Refused(_not_found(f"{instance.address} has no hosts; 'nlb addhost' adds one."))
@@ -521,7 +533,9 @@ def _scope(ports: str) -> RuleScope:
     scope = parse_scope(ports)
     if scope is None:
         raise Refused(
-            reports.bad_argument(f"{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.")
+            reports.bad_argument(
+                "{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.", ports=ports
+            )
         )
     return scope
 

@@ -24,6 +24,7 @@ from clussvc.health.two_nodes import tie_warnings
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
 
@@ -107,7 +108,9 @@ class NodeHandler(Handler):
     @makes(api.node.set_attributes)
     def set_attributes(self, name: str, values: dict[str, str | None], transient: bool = False) -> Update:
         if any(key.startswith(INTERNAL_PREFIX) and value is not None for key, value in values.items()):
-            message = f"Attribute names that start with {INTERNAL_PREFIX} are reserved; choose another name."
+            message = Message(
+                "Attribute names that start with {prefix} are reserved; choose another name.", prefix=INTERNAL_PREFIX
+            )
             raise Refused(reports.bad_argument(message))
         return updates.SetNodeAttributes(node=self.node(name).id, values=values, transient=transient)
 
@@ -190,7 +193,9 @@ class NodeHandler(Handler):
         node = self.node(name)
         if node.id == self.access.node_id():
             raise Refused(
-                reports.bad_argument(f"Node {node.name} cannot fence itself; run the command on another node.")
+                reports.bad_argument(
+                    "Node {node} cannot fence itself; run the command on another node.", node=node.name
+                )
             )
         if refusal := survivor_refusal(self.config, self.access.view(), node, confirming=False):
             raise Refused(refusal)

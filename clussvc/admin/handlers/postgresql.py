@@ -15,6 +15,7 @@ from clussvc.health.primary_address import REPLICA_TYPE
 from clussvc.health.replication import Replication, replications
 from clussvc.model import reports
 from clussvc.model.config import Node, Resource
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.resources.resource_type import complete_private
@@ -78,7 +79,12 @@ class PostgreSQLHandler(Handler):
         values = {"values": self._values(group, target), "other_values": self._values(other, target)}
         state = self._ask(target, job_id, start={"job": name, "node": target.name, "arguments": given, **values})
         if not name.partition(".")[2].startswith(("check", "inspect")):
-            message = f"The PostgreSQL job {name[:100]!r} was started on {target.name}{group and f' for {group}'}."
+            message = Message(
+                "The PostgreSQL job {name!r} was started on {target}{group}.",
+                name=name[:100],
+                target=target.name,
+                group=group and f" for {group}",
+            )
             self.access.audit("database-job", message, self.author)
         return state
 
@@ -91,7 +97,11 @@ class PostgreSQLHandler(Handler):
             raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
         answer = self.access.inquire({"topic": JOB_TOPIC, "id": job_id, **more}, [node.name])[node.name]
         if "silent" in answer:
-            message = f"{node.name} did not answer: {answer['silent']}. Repeat the command when the node is up."
+            message = Message(
+                "{node} did not answer: {problem}. Repeat the command when the node is up.",
+                node=node.name,
+                problem=answer["silent"],
+            )
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
         return dict(answer["state"])
 
@@ -107,4 +117,8 @@ class PostgreSQLHandler(Handler):
             if service.primary.type == PRIMARY_TYPE and group.id in (service.primary.group, service.group.id):
                 return service, self.resource(str(service.primary.private["Of"]))
         remedy = "Name a group that was created from the template postgresql-ha."
-        raise Refused(reports.bad_argument(f"The group {group.name!r} has no replicated PostgreSQL database. {remedy}"))
+        raise Refused(
+            reports.bad_argument(
+                "The group {group!r} has no replicated PostgreSQL database. {remedy}", group=group.name, remedy=remedy
+            )
+        )

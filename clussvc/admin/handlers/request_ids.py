@@ -70,9 +70,10 @@ def bind_request(config: Config, request: RequestId, method: str, arguments: Map
     bound = RequestId(f"{request}{_SEPARATOR}{hashlib.sha256(text.encode()).hexdigest()[:12]}")
     if bound in config.recent or find_request(config, request) is None:
         return bound
-    return Report(
-        code="request-id-reused",
-        status=87,
-        message=f"The request id {request!r} was already used for a different change, so nothing was changed."
-        " Use a new id for each change, and repeat an id only with the same method and arguments.",
+    return Report.of(
+        "request-id-reused",
+        87,
+        "The request id {request!r} was already used for a different change, so nothing was changed. Use a new id for"
+        " each change, and repeat an id only with the same method and arguments.",
+        request=request,
     )

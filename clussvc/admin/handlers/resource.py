@@ -218,7 +218,9 @@ class ResourceHandler(Handler):
                 if point and f"{path}/".startswith(f"{point.rstrip('/')}/"):
                     raise Refused(
                         bad_argument(
-                            f"{path} is on the disk {disk.name!r} and moves with it, so it needs no checkpoint."
+                            "{path} is on the disk {disk!r} and moves with it, so it needs no checkpoint.",
+                            path=path,
+                            disk=disk.name,
                         )
                     )
         if refusal := path_refusal(self.access, resource, paths, self.notes, secret=secret):

@@ -74,7 +74,9 @@ class ResourceTypeHandler(Handler):
             raise Refused(type_refused(type or name, reason))
         if name.casefold() != found.name.casefold():
             raise Refused(
-                bad_argument(f"The type is called {found.name!r} and cannot be registered under another name.")
+                bad_argument(
+                    "The type is called {name!r} and cannot be registered under another name.", name=found.name
+                )
             )
         register = updates.RegisterType(declaration=found)
         intervals = {"LooksAlivePollInterval": looks_alive_ms, "IsAlivePollInterval": is_alive_ms}

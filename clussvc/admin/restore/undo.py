@@ -31,6 +31,7 @@ from clussvc.global_update.object_values import (
 )
 from clussvc.global_update.undo_marks import UNDO_CAUSE, undone_change
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.messages import Listed, Message
 from clussvc.model.properties import find_property
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, ValueChange
 from clussvc.model.reports import Report
@@ -50,7 +51,12 @@ class CannotUndo(Exception):
 
     def __init__(self, cursor: int, problems: Sequence[str], code: str = "cannot-undo") -> None:
         more = f" There are {len(problems) - CONFLICTS_MAX} more conflicts." if problems[CONFLICTS_MAX:] else ""
-        message = f"Event {cursor} cannot be undone, so nothing was changed. {' '.join(problems[:CONFLICTS_MAX])}{more}"
+        message = Message(
+            "Event {cursor} cannot be undone, so nothing was changed. {problems}{more}",
+            cursor=cursor,
+            problems=Listed(problems[:CONFLICTS_MAX], " "),
+            more=more,
+        )
         super().__init__(message)
         self.report = Report(code=code, status=5023, message=message)
 
@@ -107,7 +113,9 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
         problem = f"The last command of {who} was an undo (event {change.cursor})."
     else:
         return change.cursor
-    message = f"{problem} Nothing was changed. Give the number of an event; 'cluster events list' shows them."
+    message = Message(
+        "{problem} Nothing was changed. Give the number of an event; 'cluster events list' shows them.", problem=problem
+    )
     return Report(code="cannot-undo", status=5023, message=message)
 
 

@@ -1,8 +1,7 @@
 """Data transfer objects: the JSON-compatible mappings that the API returns.
 
 There is one function per kind of object. It builds a mapping with stable keys from the configuration and the node's
-live view. Reports and errors keep their code, status, severity and force code. Their messages pass through
-``plain_wording``.
+live view. Reports and errors keep their code, status, severity and force code.
 """
 
 from __future__ import annotations
@@ -38,7 +37,6 @@ from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
-from clussvc.model.wording import plain_wording
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import ClusterRow, QuorumStatus
@@ -54,28 +52,10 @@ if TYPE_CHECKING:
     )
 
 
-def report_of(report: Report) -> Plain:
-    """Convert a refusal."""
-    return {
-        "code": report.code,
-        "status": report.status,
-        "message": plain_wording(report.message),
-        "severity": report.severity.value,
-        "force_code": report.force_code,
-    }
-
-
 def error_of(error: ClusterError) -> Plain:
     """Convert an external failure: status 1 (the function failed) with the error's own code."""
-    return {
-        "code": error.code,
-        "status": 1,
-        "message": plain_wording(error.message),
-        "severity": "error",
-        "force_code": None,
-        "retryable": error.retryable,
-        "remote": error.remote,
-    }
+    report = Report(code=error.code, status=1, message=error.message)
+    return {**report.to_plain(), "retryable": error.retryable, "remote": error.remote}
 
 
 def notes_of(view: LiveView, config: Config) -> list[str]:

@@ -13,6 +13,7 @@ from typing import Final
 from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys
 from clussvc.model.config import Certificate, Config
+from clussvc.model.messages import Suggestion
 from clussvc.model.reports import Severity, bad_argument, limit_reached
 
 CERTIFICATES_MAX: Final = 2_000
@@ -47,7 +48,13 @@ def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
     own = [each for each in config.certificates if each.name.casefold() == update.name.casefold()]
     selected = {each for each in own if update.key in ("", each.key)}
     if update.key and not selected:
-        return bad_argument(f"{update.name} has no certificate {update.key[:40]}; 'cluster admincert /list' shows all.")
+        return bad_argument(
+            "{name} has no certificate {key}; '{command}' shows all.",
+            "certificate-not-found",
+            name=update.name,
+            key=update.key[:40],
+            command=Suggestion("certificate list"),
+        )
     after = tuple(replace(each, revoked=True) if each in selected else each for each in config.certificates)
     if not update.key and all(each.key for each in own):
         after += (Certificate(name=update.name, key="", revoked=True),)

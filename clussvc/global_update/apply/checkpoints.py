@@ -11,6 +11,7 @@ from clussvc.global_update.result import Accepted, Result, event_records, find_r
 from clussvc.global_update.updates import SaveCheckpoint, SetCheckpoints
 from clussvc.model.config import Checkpoint, Config
 from clussvc.model.ids import ResourceId
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_argument, limit_reached
 from clussvc.model.settings import (
     CHECKPOINT_BYTES_MAX,
@@ -30,10 +31,16 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
     if isinstance(resource, Report):
         return resource
     if not config.level:
-        return bad_argument("Files follow resources from functional level 1 on; run 'cluster /upgrade' first.")
+        return bad_argument(
+            "Checkpoints need functional level 1; run '{command}' first.",
+            "checkpoints-need-level",
+            command=Suggestion("upgrade finish"),
+        )
     if resource.instance_of is not None or config.groups[resource.group].parallel:
         return bad_argument(
-            f"Resource {resource.name!r} runs on several nodes at once; nobody could say whose files are right."
+            "Resource {resource!r} runs on several nodes at once, so it cannot have checkpoints.",
+            "checkpoint-of-parallel",
+            resource=resource.name,
         )
     checkpoints = dict(config.checkpoints)
     for path in update.remove:
@@ -41,7 +48,7 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
             return _not_found(resource.name, path)
     for path in update.add:
         if reason := path_problem(path):
-            return bad_argument(f"'{path[:200]}' {reason}. Nothing was changed.")
+            return bad_argument("'{path}' {reason}. Nothing was changed.", path=path[:200], reason=reason)
         known = checkpoint_id(resource.id, path)
         old = checkpoints.get(known)
         if old is not None and config.level >= 2:
@@ -50,7 +57,7 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
         elif old is None or old.secret != update.secret:
             checkpoints[known] = Checkpoint(id=known, resource=resource.id, path=path, secret=update.secret)
     if len(checkpoints) > CHECKPOINTS_MAX:
-        return limit_reached("files and folders that follow resources", CHECKPOINTS_MAX)
+        return limit_reached(Message("checkpoints", "checkpoints"), CHECKPOINTS_MAX)
     if checkpoints == config.checkpoints:
         return Accepted(config=config)
     changes = [
@@ -79,8 +86,14 @@ def save_checkpoint(config: Config, update: SaveCheckpoint) -> Result:
     for used, limit, scope in limits:
         if used + size > limit:
             return bad_argument(
-                f"{old.path} does not follow resource {resource.name!r} as it is now: compressed it takes"
-                f" {size} bytes, and {scope} may have {limit}. Put it on a disk of the group."
+                "{path} was not saved as a checkpoint of resource {resource!r}: it has {size} bytes compressed, and"
+                " the limit for {scope} is {limit}. Put it on a disk of the group.",
+                "not-saved-checkpoint",
+                path=old.path,
+                resource=resource.name,
+                size=size,
+                scope=scope,
+                limit=limit,
             )
     saved = replace(old, node=update.node, version=old.version + 1, content=update.content)
     return Accepted(config=replace(config, checkpoints={**config.checkpoints, old.id: saved}))
@@ -97,9 +110,12 @@ def _size(config: Config, checkpoints: list[Checkpoint], resource: ResourceId | 
 
 
 def _not_found(resource: str, path: str) -> Report:
-    return Report(
-        code="checkpoint-not-found",
-        status=_STATUS_NOT_FOUND,
-        message=f"{path[:200]!r} does not follow resource {resource!r}; 'cluster res \"{resource}\" /checkpoints' lists"
-        " what does.",
+    return Report.of(
+        "checkpoint-not-found",
+        _STATUS_NOT_FOUND,
+        "{path!r} is not a checkpoint of resource {resource!r}. To list them: {command}",
+        "not-checkpoint-resource",
+        path=path[:200],
+        resource=resource,
+        command=Suggestion("resource checkpoints", resource),
     )

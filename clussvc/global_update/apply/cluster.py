@@ -44,6 +44,7 @@ from clussvc.global_update.updates import (
 from clussvc.model.config import Config, Group, JoinToken, Network, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.messages import Listed, Message
 from clussvc.model.properties import BadValue, common_changes, private_changes, profile_at_level
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report, bad_argument, bad_property, limit_reached, object_exists, stale
@@ -60,9 +61,16 @@ _SHA256 = re.compile(r"[0-9a-f]{64}", re.ASCII)
 def check_endpoints(addresses: tuple[str, ...], port: int, admin_port: int) -> Report | None:
     """Check the number and length of a node's addresses, and its ports. Reachability is not tested."""
     if not 1 <= len(addresses) <= ADDRESSES_MAX or not all(0 < len(address) <= 255 for address in addresses):
-        return bad_argument(f"A node has 1 to {ADDRESSES_MAX} addresses of at most 255 characters; give its addresses.")
+        return bad_argument(
+            "A node has 1 to {limit} addresses of at most 255 characters; give its addresses.", limit=ADDRESSES_MAX
+        )
     if not 1 <= port <= 65_535 or not 0 <= admin_port <= 65_535:
-        return bad_argument(f"Ports lie in 1..65535 (0: no remote administration), not {port} and {admin_port}.")
+        return bad_argument(
+            "Ports must be in the range 1..65535 (0: no remote administration), not {port} and {admin_port}.",
+            "port-out-of-range",
+            port=port,
+            admin_port=admin_port,
+        )
     return None
 
 
@@ -152,8 +160,13 @@ def set_cluster_properties(config: Config, update: SetClusterProperties) -> Resu
         return bad_property(
             owner,
             "TimingProfile",
-            f"{timing.profile} is faster than {config.timing.profile}, and leases that run now are longer;"
-            " ask a node of a later release, which can make a running cluster faster",
+            Message(
+                "{profile} is faster than {present}, and the current leases are longer; run the command on a node of a"
+                " later release, which can switch a running cluster to a faster profile",
+                "faster-than-current",
+                profile=timing.profile,
+                present=config.timing.profile,
+            ),
         )
     if "preferred_site" in common:
         changed = with_moves_to_new_site(config, changed, changed.groups)
@@ -174,7 +187,9 @@ def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
         if bad is not None:
             return bad
     if update.expires_ms <= at_ms:
-        return bad_argument("The join token would have expired already; give it a time that is still to come.")
+        return bad_argument(
+            "The join token would have expired already; give a time in the future.", "join-token-expired"
+        )
     tokens = {token.id: token for token in config.tokens.values() if token.expires_ms > at_ms}
     if update.token in tokens:
         return object_exists("join token", update.token)
@@ -200,7 +215,9 @@ def rename(config: Config, update: Rename) -> Result:
         bad = check_name("cluster", update.name)
         return bad or _renamed(replace(config, name=update.name), "cluster", config.name, update.name)
     if update.kind not in _FINDERS:
-        return bad_argument(f"{update.kind!r} cannot be renamed; only a cluster or a {', '.join(_FINDERS)} can.")
+        return bad_argument(
+            "{kind!r} cannot be renamed; only a cluster or a {kinds} can.", kind=update.kind, kinds=Listed(_FINDERS)
+        )
     obj = _FINDERS[update.kind](config, update.id)
     if isinstance(obj, Report):
         return obj

@@ -23,6 +23,7 @@ from clussvc.global_update.apply.network.outages import cut_off_events
 from clussvc.global_update.audit_trail import number_changes, with_audit_details
 from clussvc.global_update.checks.names import with_existing_name
 from clussvc.global_update.instances import with_instances
+from clussvc.global_update.recent_requests import recent_refusal, stored_refusal
 from clussvc.global_update.refusals import batch_too_long, nested_batch, no_cluster, quorum_in_batch
 from clussvc.global_update.result import Accepted, Result
 from clussvc.global_update.stops import with_tombstones
@@ -41,7 +42,6 @@ from clussvc.model.ids import ClusterId, RequestId
 from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Record
 from clussvc.model.reports import Report, object_exists
 from clussvc.model.settings import RECENT_REQUESTS_MAX
-from clussvc.model.wording import plain_wording
 
 BATCH_UPDATES_MAX = 2_000
 """The maximum number of updates in a batch. A longer batch is refused entirely."""
@@ -75,21 +75,16 @@ def apply(config: Config | None, proposal: Proposal) -> Applied:
     """
     before = config if config is not None else _EMPTY_CONFIG
     if proposal.request in before.recent:
-        return Applied(config=before, refusal=_for_users(before, before.recent[proposal.request]))
+        return Applied(config=before, refusal=recent_refusal(before, proposal.request))
     after, refusal, records = _apply_all(before, proposal)
+    refusal = refusal and with_existing_name(after, refusal)
+    stored = refusal and stored_refusal(refusal, after.level)
     changes = number_changes(records, before.changes)
     return Applied(
-        config=replace(after, recent=_remember(before, proposal.request, refusal), changes=changes),
-        refusal=_for_users(after, refusal),
+        config=replace(after, recent=_remember(before, proposal.request, stored), changes=changes),
+        refusal=refusal,
         records=_bounded(records),
     )
-
-
-def _for_users(config: Config, refusal: Report | None) -> Report | None:
-    """Return the refusal in plain wording. ``Config.recent`` keeps the stored wording, which is part of the digest."""
-    if refusal is None:
-        return None
-    return with_existing_name(config, replace(refusal, message=plain_wording(refusal.message)))
 
 
 def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | None, list[Record]]:

@@ -18,6 +18,7 @@ from clussvc.global_update.updates import (
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId
+from clussvc.model.messages import Message
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import Report, Severity, bad_property, fence_device_not_found, limit_reached, object_exists
 from clussvc.model.settings import FENCE_DEVICES_MAX
@@ -41,7 +42,9 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
     if len(config.fence_devices) >= FENCE_DEVICES_MAX:
         return limit_reached("fence devices", FENCE_DEVICES_MAX)
     if len(update.agent) > _AGENT_LENGTH_MAX or not _AGENT.fullmatch(update.agent):
-        reason = f"{update.agent[:80]!r} is neither the name of a program nor a whole path"
+        reason = Message(
+            "{agent!r} is neither a program name nor an absolute path", "neither-program-name", agent=update.agent[:80]
+        )
         return bad_property(f"fence device {update.name!r}", "Agent", reason)
     blank = FenceDevice(id=update.device, name=update.name, node=node.id, agent=update.agent)
     device = _changed(blank, update, level=config.level)
@@ -151,9 +154,18 @@ def _changed(
         return common
     for name, value in update.private.items():
         if name.casefold() in RESERVED:
-            return bad_property(owner, name, "the cluster itself gives this parameter")
+            return bad_property(
+                owner, name, Message("the cluster sets this parameter itself", "cluster-sets-parameter")
+            )
         if "=" in name or _has_line_break(name) or _has_line_break(value):
-            return bad_property(owner, name[:255], "a parameter of an agent is one line, and its name has no '='")
+            return bad_property(
+                owner,
+                name[:255],
+                Message(
+                    "an agent parameter must be a single line, and its name must not contain '='",
+                    "agent-parameter-single",
+                ),
+            )
     private = private_changes(owner, device.private, update.private)
     if isinstance(private, Report):
         return private

@@ -47,6 +47,7 @@ from clussvc.global_update.updates import (
     SetPreferredOwners,
 )
 from clussvc.model.config import Config, Group, Move, Resource
+from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import GROUP_PROPERTIES, StoredValue, common_changes, display_value, private_changes
 from clussvc.model.records import Record
@@ -132,7 +133,10 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
         return common
     later = sorted({"group_type", "max_instances"} & common.keys())
     if later and not update.instances:
-        reason = "a release that does not know parallel groups cannot set it; ask a node of a later release"
+        reason = Message(
+            "a release without parallel groups cannot set it; run the command on a node of a later release",
+            "release-without-parallel",
+        )
         return bad_property(owner, next(each.name for each in GROUP_PROPERTIES if each.attribute == later[0]), reason)
     private = private_changes(owner, group.private, update.private)
     if isinstance(private, Report):
@@ -237,7 +241,7 @@ def set_preferred_owners(config: Config, update: SetPreferredOwners) -> Result:
             return node
         names.append(node.name)
     if len(set(update.nodes)) != len(update.nodes):
-        return bad_argument(f"The preferred owners {', '.join(names)} name a node twice; name each once.")
+        return bad_argument("The preferred owners {names} name a node twice; name each once.", names=Listed(names))
     message = f"Preferred owners of group {group.name} are now {', '.join(names) or 'not set'}."
     return Accepted(
         config=with_groups(config, [replace(group, preferred_owners=update.nodes)]),
@@ -256,7 +260,13 @@ def online_group(config: Config, update: OnlineGroup) -> Result:
             continue
         result = _online_alone(config, provider, OnlineGroup(group=provider.id))
         if isinstance(result, Report):
-            return replace(result, message=f"Group {group.name!r} depends on {provider.name!r}. {result.message}")
+            message = Message(
+                "Group {dependent!r} depends on {provider!r}. {refusal}",
+                dependent=group.name,
+                provider=provider.name,
+                refusal=result.message,
+            )
+            return replace(result, message=message)
         config = result.config
         records += tuple(replace(each, because=f"{group.name} depends on it") for each in result.records)
     result = _online_alone(config, group, update)

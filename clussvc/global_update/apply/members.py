@@ -16,6 +16,7 @@ from clussvc.global_update.result import Accepted, Result, event_records, find_n
 from clussvc.global_update.updates import AdmitNode, EvictNode, RemoveNode, SetNodeAddresses, SetVoter
 from clussvc.model.config import Config, Group, JoinToken, Node, Resource
 from clussvc.model.ids import NODES_MAX, NodeId
+from clussvc.model.messages import Message
 from clussvc.model.quorum import NODE_NUMBER_MAX, QuorumKind
 from clussvc.model.reports import (
     Report,
@@ -39,7 +40,7 @@ def admit_node(config: Config, update: AdmitNode) -> Result:
     token = config.tokens.get(update.token)
     if token is None or token.secret_sha256 != update.secret_sha256:
         # Both cases get the same refusal so that it does not reveal which tokens exist.
-        return token_refused("it is unknown or was used already")
+        return token_refused(Message("it is unknown or has already been used", "token-unknown"))
     bad = _token_problem(token, update) or check_new_name(config, "node", update.node_name)
     bad = bad or check_endpoints(update.addresses, update.port, update.admin_port)
     bad = bad or check_on_internal_network(config, update.addresses)

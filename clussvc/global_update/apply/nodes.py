@@ -36,6 +36,7 @@ from clussvc.global_update.updates import (
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Group, Move, Node
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.messages import Message
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.records import Record
 from clussvc.model.reports import (
@@ -74,7 +75,9 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
     if update.incarnation != node.incarnation:
         return stale(f"{node.name} was admitted meanwhile (incarnation {node.incarnation})")
     if (update.boot, update.attempt) <= (node.boot, node.attempt):
-        return stale(f"this request of {node.name} was granted already")
+        return stale(
+            Message("this admission request of {node} was already granted", "admission-request-already", node=node.name)
+        )
     if config.quarantined(node, at_ms):
         return node_in_quarantine(node.name)
     because = update.because or f"{node.name} asked to be admitted"
@@ -255,7 +258,13 @@ def node_settled(config: Config, update: NodeSettled) -> Result:
     if isinstance(node, Report):
         return node
     if not node.up or update.incarnation != node.incarnation or update.settling_version != config.settling_version:
-        return stale(f"{node.name} has changed since it said that it acts by the quorum disk alone")
+        return stale(
+            Message(
+                "{node} has changed since it confirmed the switch to the quorum disk",
+                "changed-since-confirmed",
+                node=node.name,
+            )
+        )
     if not node.unsettled:
         return Accepted(config=config)
     return Accepted(config=with_node(config, replace(node, unsettled=False)))
@@ -490,8 +499,12 @@ def set_node_attributes(config: Config, update: SetNodeAttributes) -> Result:
     lifetime = "transient" if update.transient else "permanent"
     if len(after) > ATTRIBUTES_MAX or sum(map(len, (*after, *after.values()))) > TOTAL_LENGTH_MAX:
         return bad_argument(
-            f"Node {node.name} can have {ATTRIBUTES_MAX} {lifetime} attributes with {TOTAL_LENGTH_MAX} characters in "
-            "all. Delete those that are no longer needed."
+            "Node {node} can have {limit} {lifetime} attributes with {total_length_max} characters in all. Delete"
+            " those that are no longer needed.",
+            node=node.name,
+            limit=ATTRIBUTES_MAX,
+            lifetime=lifetime,
+            total_length_max=TOTAL_LENGTH_MAX,
         )
     changed = replace(node, transient_attributes=after) if update.transient else replace(node, attributes=after)
     message = f"The {lifetime} attributes of node {node.name} were changed: {', '.join(sorted(update.values))}."

@@ -28,6 +28,7 @@ from clussvc.global_update.result import (
 from clussvc.global_update.updates import AssignGroup, DenyFailover, GroupReleased, MoveGroup, RequestFailover
 from clussvc.model.config import Config, FailoverRequest, Group, Move, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report, Severity, group_is_moving, stale
 from clussvc.model.settings import FAILOVER_HISTORY_MAX
 from clussvc.model.sites import nodes_preferred_to
@@ -135,7 +136,13 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
     if update.epoch != group.epoch:
         return stale(f"group {group.name!r} has epoch {group.epoch}, not {update.epoch}")
     if group.parallel or config.instances_of(group.id):
-        return stale(f"group {group.name!r} runs in instances, and nobody owns it itself")
+        return stale(
+            Message(
+                "group {group!r} is parallel, so only its instances have owners",
+                "parallel-has-no-owner",
+                group=group.name,
+            )
+        )
     bad = check_can_own(config, group, update.to, allow_paused=update.to == group.owner)
     if bad is not None:
         return bad
@@ -285,7 +292,14 @@ def deny_failover(config: Config, update: DenyFailover, at_ms: int) -> Result:
     if isinstance(group, Report):
         return group
     if group.released or group.epoch != update.epoch or group.failover is None:
-        return stale(f"nobody waits for a failover of group {group.name!r} under epoch {update.epoch}")
+        return stale(
+            Message(
+                "no failover was requested for group {group!r} under epoch {epoch}",
+                "no-failover-requested",
+                group=group.name,
+                epoch=update.epoch,
+            )
+        )
     owner = config.node_name(group.owner)
     suffix = " and is kept offline" if update.halt else ""
     used_up = len(failovers_in_period(group, at_ms)) >= group.failover_threshold

@@ -114,7 +114,12 @@ def set_alternatives(config: Config, update: SetAlternatives) -> Result:
     if bad := check_no_instance(config, resource):
         return bad
     if len(update.sets) > SETS_MAX or not all(set(each) <= set(resource.depends_on) for each in update.sets):
-        return bad_argument(f"Alternatives of {resource.name} are up to {SETS_MAX} sets of its own dependencies.")
+        return bad_argument(
+            "Alternatives of {resource} must be at most {limit} sets of its own dependencies.",
+            "alternatives-most-sets",
+            resource=resource.name,
+            limit=SETS_MAX,
+        )
     changed = replace(resource, alternatives=_normalized_alternatives(update.sets))
     offline = [each for each in resource.depends_on if config.resources[each].state is not ResourceState.ONLINE]
     if resource.state is ResourceState.ONLINE and is_blocked_by(changed, offline):

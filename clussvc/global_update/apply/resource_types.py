@@ -16,6 +16,7 @@ from clussvc.global_update.updates import (
     SetTypeProperties,
 )
 from clussvc.model.config import Config
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.properties import common_changes, common_values, private_changes
 from clussvc.model.records import Record
 from clussvc.model.reports import (
@@ -49,7 +50,11 @@ def register_type(config: Config, update: RegisterType) -> Result:
     """Register a new type or a newer declaration of a known one. The administrators' overrides are kept."""
     new = update.declaration
     if not config.types:
-        return bad_argument("This cluster knows only the types of the first release; run 'cluster /upgrade' first.")
+        return bad_argument(
+            "This cluster supports only the resource types of release 0.1.0; run '{command}' first.",
+            "types-need-level",
+            command=Suggestion("upgrade finish"),
+        )
     if problem := declaration_problem(new):
         return type_refused(new.name[:64], problem)
     known = config.types.get(new.name.casefold())
@@ -67,8 +72,12 @@ def register_type(config: Config, update: RegisterType) -> Result:
         if new.version <= old.version:
             return type_refused(
                 new.name,
-                f"the cluster knows version {old.version} of it, which says something else; install the same package on"
-                " all nodes, or raise the version in the declaration",
+                Message(
+                    "the cluster has version {version} of it with a different declaration; install the same package on"
+                    " all nodes, or raise the version in the declaration",
+                    "cluster-version-different",
+                    version=old.version,
+                ),
             )
         if dropped := _dropped_property_in_use(config, old, new):
             return type_refused(new.name, dropped)

@@ -40,6 +40,7 @@ from clussvc.global_update.updates import (
 )
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.messages import joined
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.reports import (
@@ -131,7 +132,7 @@ def _with_properties(
     complete = all(merged.get(known.name) not in (None, "", ()) for known in info.private if known.required)
     problems = check_private(config, info, merged) if complete else check_kinds(info, merged)
     if spelled and problems:
-        return bad_property(owner, ", ".join(spelled)[:255], "; ".join(problems))
+        return bad_property(owner, ", ".join(spelled)[:255], joined(problems))
     return replace(resource, private=merged, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
 
 

@@ -14,6 +14,7 @@ from clussvc.global_update.refusals import instance_required
 from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_resource, with_resources
 from clussvc.global_update.updates import RestartResources
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report, group_is_moving, stale
 from clussvc.model.states import ResourceState
 
@@ -45,7 +46,9 @@ def _check_running(config: Config, group: Group, wanted: list[Resource], subject
     if group.parallel:
         return instance_required("group", group.name, [each.name for each in config.instances_of(group.id)])
     if not wanted or group.halted or group.owned is None:
-        message = f"{subject} is offline, so there is nothing to restart; bring it online instead."
+        message = Message(
+            "{subject} is offline, so there is nothing to restart; bring it online instead.", subject=subject
+        )
         return Report(code="not-running", status=5004, message=message)
     if group.move is not None or group.failover is not None:
         return group_is_moving(group.name, "")

@@ -12,6 +12,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from clussvc.model.config import Config, Resource
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.nlb.config.properties import TYPE_NAME, claimed_addresses
 from clussvc.nlb.mac import Address
@@ -41,7 +42,11 @@ def check_addresses(config: Config, resource: Resource) -> Report | None:
         for node in config.nodes.values():
             own = mine & {_address(text) for text in node.addresses}
             if own:
-                return _claimed_twice(min(own, key=str), resource, f"node {node.name}, whose own address it is")
+                return _claimed_twice(
+                    min(own, key=str),
+                    resource,
+                    Message("node {node} as its host address", "node-host-address", node=node.name),
+                )
     return None
 
 
@@ -60,10 +65,14 @@ def _address(text: str) -> Address | None:
 
 
 def _claimed_twice(address: object, resource: Resource, other: str) -> Report:
-    return Report(
-        code="address-in-use",
-        status=_STATUS_DUPLICATE_ADDRESS,
-        message=f"Resource {resource.name!r} cannot have the address {address}: it belongs to {other}. A virtual"
-        " address of a load-balanced cluster is on all its hosts and can be nothing else; choose another address for"
-        " one of them. Nothing was changed.",
+    return Report.of(
+        "address-in-use",
+        _STATUS_DUPLICATE_ADDRESS,
+        "Resource {resource!r} cannot have the address {address}: it belongs to {other}. A virtual address of a"
+        " load-balanced cluster is on all its hosts and cannot be used elsewhere. Choose another address for one of"
+        " them. Nothing was changed.",
+        "virtual-address-in-use",
+        resource=resource.name,
+        address=address,
+        other=other,
     )

@@ -16,6 +16,7 @@ from typing import Final
 from clussvc.global_update.checks.addresses import check_addresses
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, claimed_twice
 from clussvc.model.resources.resource_type import TypeDeclaration, claimed, complete_private
@@ -53,7 +54,7 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
     for node in config.nodes.values():
         for address in node.addresses:
             if mine.get(("address", address.partition("%")[0])):
-                owner = f"node {node.name}, whose own address it is"
+                owner = Message("node {node} as its host address", "node-host-address", node=node.name)
                 return claimed_twice(resource.name, "address", address, owner, shared=True)
     return None
 

@@ -11,6 +11,7 @@ from clussvc.constraints.conditions import condition_problem
 from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, FOLLOWS, KINDS, dependents, named
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId
+from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report, bad_property
 
 _STATUS_CIRCULAR = 1059
@@ -76,13 +77,17 @@ def _check_graph(config: Config, group: Group) -> Report | None:
         for level in reversed(below):
             cycle.insert(0, level[cycle[0].id])
         path = " -> ".join(each.name for each in cycle)
-        message = f"The groups would depend on each other in a cycle: {path}. Remove one of these dependencies."
+        message = Message(
+            "The groups would depend on each other in a cycle: {path}. Remove one of these dependencies.", path=path
+        )
         return Report(code="circular-dependency", status=_STATUS_CIRCULAR, message=message)
     above = _levels(group, lambda each: (one for one, _ in dependents(config, each) if one.instance_of is None))
     if len(below) + 1 + len(above) > CHAIN_LENGTH_MAX:
-        message = (
-            f"Group {group.name!r} would be part of a dependency chain of more than {CHAIN_LENGTH_MAX} groups. "
-            "Merge some of these groups, or remove a dependency."
+        message = Message(
+            "Group {group!r} would be part of a dependency chain of more than {limit} groups. Merge some of these"
+            " groups, or remove a dependency.",
+            group=group.name,
+            limit=CHAIN_LENGTH_MAX,
         )
         return Report(code="limit-reached", status=87, message=message)
     return None
@@ -105,5 +110,9 @@ def check_not_referenced(config: Config, group: Group) -> Report | None:
     places = [f"{name} of {each.name}" for each, name in users if each.instance_of is None]
     if not places:
         return None
-    message = f"Group {group.name!r} cannot be deleted while it is in {', '.join(places[:8])}. Remove it there first."
+    message = Message(
+        "Group {group!r} cannot be deleted while it is in {places}. Remove it there first.",
+        group=group.name,
+        places=Listed(places[:8]),
+    )
     return Report(code="dependents-exist", status=5001, message=message)

@@ -9,6 +9,7 @@ from dataclasses import replace
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.index import index_of
+from clussvc.model.messages import Message
 from clussvc.model.properties import is_printable
 from clussvc.model.reports import Report, bad_name, object_exists
 
@@ -31,9 +32,9 @@ def _problem(name: str) -> str | None:
     if not 1 <= len(name) <= NAME_LENGTH_MAX:
         return f"a name has 1 to {NAME_LENGTH_MAX} characters"
     if not is_printable(name):
-        return "it holds a control character"
+        return Message("it contains a control character", "contains-control-character")
     if name != name.strip():
-        return "it begins or ends with a blank"
+        return Message("it begins or ends with a space", "begins-ends-space")
     if name.startswith("/"):
         return "it begins with '/', like an option"
     return None
@@ -45,7 +46,7 @@ def _node_problem(name: str) -> str | None:
     if not _NODE_NAME.fullmatch(name):
         return "a node's name consists of letters, digits, '-', '_' and '.' and begins with a letter or digit"
     if name.isdecimal():
-        return "digits alone would be taken for a node number"
+        return Message("a name of digits would be mistaken for a node number", "name-digits-mistaken")
     return None
 
 
@@ -79,9 +80,9 @@ def _taken(config: Config, kind: str, wanted: str) -> bool:
 
 def with_existing_name(config: Config, refusal: Report) -> Report:
     """Reword the refusal of a name that differs only in case from an existing one, so that it gives the latter."""
-    found = re.fullmatch(r"A ([a-z ]+) named (.+) already exists; choose another name\.", refusal.message)
-    if refusal.code != "object-exists" or found is None:
+    if not isinstance(refusal.message, Message) or refusal.message.id != "object-exists":
         return refusal
+    kind, name = refusal.fields["kind"], refusal.fields["name"]
     objects: dict[str, Iterable[Group | Resource | Node | Network | FenceDevice]] = {
         "group": config.groups.values(),
         "resource": config.resources.values(),
@@ -89,10 +90,11 @@ def with_existing_name(config: Config, refusal: Report) -> Report:
         "network": config.all_networks,
         "fence device": config.fence_devices.values(),
     }
-    for name in (repr(each.name) for each in objects.get(found[1], ())):
-        if name != found[2] and name.casefold() == found[2].casefold():
-            message = (
-                f"A {found[1]} named {name} already exists, and names are not case-sensitive; choose another name."
+    for existing in (other.name for other in objects.get(kind, ())):
+        if existing != name and existing.casefold() == name.casefold():
+            template = (
+                "A {kind} named {existing!r} already exists, and names are not case-sensitive; choose another name."
             )
+            message = Message(template, "object-exists", kind=kind, name=name, existing=existing)
             return replace(refusal, message=message)
     return refusal

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from clussvc.global_update.checks.claims import check_ports
 from clussvc.global_update.instances import primary_resources_of
 from clussvc.model.config import Config, Resource
+from clussvc.model.messages import Message, joined
 from clussvc.model.reports import Report, missing_dependency, not_configured, type_not_found
 from clussvc.model.resources.resource_type import stands_for
 from clussvc.resources.known_types import check_private, find_type, type_names
@@ -17,7 +18,9 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
     for resource in resources:
         if not resource.enabled:
             name = config.resources[resource.instance_of].name if resource.instance_of else resource.name
-            message = f'Resource {name!r} is disabled. Enable it first: cluster resource enable "{name}"'
+            message = Message(
+                'Resource {name!r} is disabled. Enable it first: cluster resource enable "{name}"', name=name
+            )
             return Report(code="resource-disabled", status=5023, message=message)
         info = find_type(config, resource.type)
         if info is None:
@@ -30,7 +33,7 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
         if info.leads and not problems:
             problems = _primary_problems(config, resource, str(resource.private.get(info.leads, "")))
         if problems:
-            return not_configured(resource.name, "; ".join(problems))
+            return not_configured(resource.name, joined(problems))
     return check_ports(config, resources)
 
 
@@ -41,8 +44,22 @@ def _primary_problems(config: Config, primary: Resource, name: str) -> tuple[str
     """
     replicated = config.resource_named(name)
     if replicated is None or not config.groups[replicated.group].parallel:
-        return (f"it is to lead {name!r}, which is no resource of a parallel group",)
+        return (
+            Message(
+                "it should manage the replicas of {name!r}, which is not a resource of a parallel group",
+                "should-manage-replicas",
+                name=name,
+            ),
+        )
     if config.groups[primary.group].parallel or primary.instance_of is not None:
-        return ("what leads belongs into a group that runs on one node",)
+        return (Message("a primary resource cannot be in a parallel group", "primary-resource-cannot-parallel"),)
     others = (each for each, _ in primary_resources_of(config, replicated) if each.id != primary.id)
-    return tuple(f"{each.name!r} leads {replicated.name!r} as well: delete one of the two" for each in others)
+    return tuple(
+        Message(
+            "{name!r} also manages the replicas of {replicated!r}; delete one of the two",
+            "also-manages-replicas",
+            name=each.name,
+            replicated=replicated.name,
+        )
+        for each in others
+    )

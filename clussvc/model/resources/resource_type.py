@@ -16,6 +16,7 @@ from typing import Any, Final, Literal
 
 from clussvc.model.aliases import display_name
 from clussvc.model.ids import NAME_LENGTH_MAX
+from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.mirrors import MIRRORED_DISK, PHYSICAL_DISK
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
@@ -186,7 +187,16 @@ def check_kinds(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> t
         elif not _has_kind(value, known.kind):
             problems.append(f"{known.name} is {value!r}; it must be {_KIND_NAMES[known.kind]}")
         elif isinstance(value, int) and not known.minimum <= value <= known.maximum:
-            problems.append(f"{known.name} is {value}; it must lie in {known.minimum}..{known.maximum}")
+            problems.append(
+                Message(
+                    "{name} is {value}; it must be in the range {minimum}..{maximum}",
+                    "number-out-of-range",
+                    name=known.name,
+                    value=value,
+                    minimum=known.minimum,
+                    maximum=known.maximum,
+                )
+            )
     return tuple(problems)
 
 
@@ -226,7 +236,9 @@ def _normalized(kind: str, text: str) -> str:
 def declaration_problem(info: TypeDeclaration) -> str:
     """Return why the declaration cannot be registered, or an empty string if it can."""
     if not 0 < len(info.name) <= NAME_LENGTH_MAX or info.name != info.name.strip():
-        return f"a name has 1 to {NAME_LENGTH_MAX} characters and no blank at either end"
+        return Message(
+            "a name has 1 to {limit} characters and no space at either end", "type-name-form", limit=NAME_LENGTH_MAX
+        )
     if len(info.private) > TYPE_PROPERTIES_MAX:
         return f"it has {len(info.private)} properties; at most {TYPE_PROPERTIES_MAX} are allowed"
     seen: set[str] = set()
@@ -235,10 +247,18 @@ def declaration_problem(info: TypeDeclaration) -> str:
             return f"it has two properties {known.name!r}" if known.name else "one of its properties has no name"
         seen.add(known.name.casefold())
         if known.default is not None and check_kinds(info, {known.name: known.default}):
-            return f"the default of {known.name} does not fit: {check_kinds(info, {known.name: known.default})[0]}"
+            return Message(
+                "the default of {name} does not fit: {problem}",
+                name=known.name,
+                problem=check_kinds(info, {known.name: known.default})[0],
+            )
     unknown = [name for claim in info.claims for name in claim.properties if name.casefold() not in seen]
     if unknown:
-        return f"it claims something by {unknown[0]}, which is none of its properties"
+        return Message(
+            "it has a claim on {unknown}, which is not one of its properties",
+            "unknown-claimed-property",
+            unknown=unknown[0],
+        )
     if info.looks_alive_interval_ms < 0 or info.is_alive_interval_ms <= 0:
-        return "its intervals are no numbers of milliseconds"
+        return Message("its poll intervals are not valid numbers of milliseconds", "poll-intervals-not-valid")
     return ""

@@ -27,6 +27,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TypeVar
 
 from clussvc.model.ids import HostId
+from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.nlb.bucket_map import BUCKET_COUNTS, BUCKETS_COMPATIBLE, WEIGHT_MAX
 from clussvc.nlb.config.port_rule import (
@@ -167,7 +168,10 @@ class ClusterParameters:
         if len(self.vips) > VIPS_MAX:
             problems.append(f"There are {len(self.vips)} further virtual addresses; a cluster has at most {VIPS_MAX}.")
         vips = self.all_vips
-        problems += [f"{vip} is given more than once; each virtual address is given once." for vip in _repeated(vips)]
+        problems += [
+            Message("{vip} is listed as a virtual address more than once.", "repeated-virtual-address", vip=vip)
+            for vip in _repeated(vips)
+        ]
         if self.mac is not None:
             wanted = self.mode is not OperationMode.UNICAST
             if len(self.mac) != 6 or bool(self.mac[0] & 1) != wanted or self.mac in (b"\xff" * 6, bytes(6)):
@@ -279,7 +283,12 @@ def validate_hosts(cluster: ClusterParameters, hosts: Sequence[HostParameters]) 
             ]
     for host in hosts:
         problems += [
-            f"Host {host.node!r}: no port rule is meant by {each.scope.text()}; 'nlb params' lists the rules."
+            Message(
+                "Host {node!r}: no port rule matches {scope}; 'nlb params' lists the rules.",
+                "no-matching-rule",
+                node=host.node,
+                scope=each.scope.text(),
+            )
             for each in (*host.weights, *host.handling)
             if not any(each.scope.matches(rule) for rule in cluster.rules)
         ]

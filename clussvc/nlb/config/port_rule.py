@@ -38,6 +38,7 @@ from enum import Enum, unique
 from ipaddress import ip_address
 from typing import TypeVar
 
+from clussvc.model.messages import Message
 from clussvc.nlb.bucket_map import WEIGHT_MAX
 from clussvc.nlb.config.probe import OPTIONS as PROBE_OPTIONS
 from clussvc.nlb.config.probe import HealthProbe, parse_probe
@@ -195,19 +196,26 @@ class PortRule:
                 f"the name of the resource must be printable and have at most {RESOURCE_NAME_LENGTH_MAX} letters"
             )
         problems += self._probe_problems(self.probe) if self.probe is not None else ()
-        return tuple(f"Port rule '{self.title}': {problem}." for problem in problems)
+        return tuple(
+            Message("Port rule '{name}': {problem}.", name=self.title, problem=problem) for problem in problems
+        )
 
     def _probe_problems(self, probe: HealthProbe) -> list[str]:
         problems = list(probe.problems())
         if self.resource:
-            problems.append("it names a resource and a probe; a rule follows one of them, so leave the other out")
+            problems.append(
+                Message("it names a resource and a probe; a rule can use only one of them", "names-resource-probe")
+            )
         if self.mode is FilteringMode.DISABLED:
-            problems.append("nobody serves a rule that is Disabled; leave the probe out")
+            problems.append(Message("a Disabled rule cannot have a probe", "disabled-rule-cannot-probe"))
         if not probe.port and self.start_port == 0:
             problems.append("the probe does not know the port of the server; name it, as in probe=tcp:80")
         elif not probe.port and self.protocol is Protocol.UDP:
             problems.append(
-                "a probe asks over TCP, and the rule is for UDP; name a TCP port of the server, as in probe=tcp:53"
+                Message(
+                    "a probe uses TCP, but the rule is for UDP; name a TCP port of the server, as in probe=tcp:53",
+                    "probe-uses-tcp",
+                )
             )
         return problems
 
@@ -371,7 +379,7 @@ def parse_rule(text: str) -> PortRule | str:
             return f"Port rule {text!r}: {name!r} is not understood here; {listed} may each be given once."
     probe = parse_probe(given)
     if isinstance(probe, str):
-        return f"Port rule {text!r}: {probe}."
+        return Message("Port rule {text!r}: {probe}.", text=text, probe=probe)
     resource = given.get("resource", "")
     if "timeout" in given:
         timeout_min = _number(given["timeout"])

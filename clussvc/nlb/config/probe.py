@@ -24,6 +24,8 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.model.messages import Message
+
 INTERVAL_MS_MIN, INTERVAL_MS_MAX = 100, 60_000
 """Range of the probe interval. At the lower bound, 32 rules make 320 probes a second. Even then the closed connections,
 which stay in ``TIME-WAIT`` for a minute, do not exhaust the ephemeral ports.
@@ -121,14 +123,17 @@ def parse_probe(given: Mapping[str, str]) -> HealthProbe | str | None:
     text = given.get("probe")
     if text is None:
         lonely = next((name for name in OPTIONS if name in given), None)
-        return f"{lonely}= says how to probe, and there is no probe=" if lonely is not None else None
+        return Message("{lonely}= needs probe=", "needs-probe", lonely=lonely) if lonely is not None else None
     found = re.fullmatch(r"(tcp)(?::([0-9]{1,5}))?|(http):([0-9]{1,5})?(/[!-~]*)", text, re.IGNORECASE)
     path = found[5] if found is not None and found[5] is not None else ""
     port = (found[2] or found[4]) if found is not None else None
     if found is None or len(path) > PATH_LENGTH_MAX or (port is not None and not 1 <= int(port) <= 65_535):
-        return (
-            f"{text!r} is no probe; give tcp, tcp:PORT, http:/PATH or http:PORT/PATH, the path with at most"
-            f" {PATH_LENGTH_MAX} letters of ASCII"
+        return Message(
+            "{text!r} is not a probe; give tcp, tcp:PORT, http:/PATH or http:PORT/PATH, the path with at most {limit}"
+            " ASCII characters",
+            "not-probe-tcp",
+            text=text,
+            limit=PATH_LENGTH_MAX,
         )
     numbers = {}
     for name in OPTIONS[1:]:

@@ -20,6 +20,7 @@ from enum import Enum, unique
 from ipaddress import ip_address
 from typing import Final
 
+from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, HostState, read_parameters
 from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
@@ -149,13 +150,21 @@ def _unsupported(cluster: ClusterParameters) -> list[str]:
     """Return the problems with settings that can be written but are not implemented, so they are not ignored
     silently.
     """
-    found = [
-        f"Port rule '{rule.title}': clients are not remembered after their last connection; leave timeout= out."
+    found: list[str] = [
+        Message(
+            "Port rule '{rule}': affinity after a client's last connection is not supported; omit timeout=.",
+            "port-rule-affinity",
+            rule=rule.title,
+        )
         for rule in cluster.rules
         if rule.timeout_min
     ]
     if not cluster.mask_source_mac:
-        found.append("MaskSourceMAC is 0; hosts never send from the shared link address here, so leave it 1.")
+        found.append(
+            Message(
+                "MaskSourceMAC is 0; hosts never send from the cluster MAC address, so it must be 1.", "mask-source-mac"
+            )
+        )
     return found
 
 

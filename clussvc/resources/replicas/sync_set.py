@@ -23,6 +23,7 @@ from dataclasses import dataclass
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
+from clussvc.model.messages import Message
 
 Names = frozenset[str]
 
@@ -84,9 +85,15 @@ def out_of_sync_reason(config: Config, resource: Resource, node: NodeId) -> str 
     """Return why a node must not become the primary, or None.
 
     A replica that is outside the synchronous set, for example because of replication lag, is not promoted
-    automatically (compare Patroni's ``maximum_lag_on_failover``). ``apply`` can produce this text, so it is frozen.
+    automatically (compare Patroni's ``maximum_lag_on_failover``).
     """
     if not resource.in_step or node in resource.in_step:
         return None
     able = ", ".join(config.node_name(each) for each in resource.in_step)
-    return f"the copy on {config.node_name(node)} may lack commits of {resource.name}; in step is {able}"
+    return Message(
+        "the replica on {node} may lack commits of {resource}; in sync: {able}",
+        "replica-may-lack",
+        node=config.node_name(node),
+        resource=resource.name,
+        able=able,
+    )

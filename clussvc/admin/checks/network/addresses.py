@@ -10,6 +10,7 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 
 from clussvc.membership.connectivity import subnet_of, subnets
 from clussvc.model.config import Config, Node, Resource
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_property
 from clussvc.resources.value_rules import prefix_length
 
@@ -22,7 +23,10 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
     """Return a refusal if the resource, with its new values, cannot have its address. None if it can or has none."""
     owner = f"resource {resource.name!r}"
     if config.level < 2 and has_host_prefix(resource):
-        reason = "a host prefix needs functional level 2; upgrade all nodes, then run 'cluster /upgrade'"
+        reason = Message(
+            "a host prefix needs functional level 2; upgrade all nodes, then run '{command}'",
+            command=Suggestion("upgrade finish"),
+        )
         return bad_property(owner, "SubnetMask" if _VERSIONS[resource.type] == 4 else "PrefixLength", reason)
     address = _address(resource)
     if address is None:
@@ -167,9 +171,12 @@ def _subnet(config: Config, address: IPv4Address | IPv6Address) -> IPv4Network |
 
 
 def _address_in_use(resource: Resource, address: IPv4Address | IPv6Address, reason: str) -> Report:
-    return Report(
-        code="address-in-use",
-        status=_STATUS_ADDRESS_IN_USE,
-        message=f"Resource {resource.name!r} cannot have the address {address}: {reason}. Choose a free address."
-        " Nothing was changed.",
+    return Report.of(
+        "address-in-use",
+        _STATUS_ADDRESS_IN_USE,
+        "Resource {resource!r} cannot have the address {address}: {reason}. Choose a free address. Nothing was"
+        " changed.",
+        resource=resource.name,
+        address=address,
+        reason=reason,
     )

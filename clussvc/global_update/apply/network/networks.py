@@ -25,6 +25,7 @@ from clussvc.membership.connectivity import (
 )
 from clussvc.model.config import PING_TARGETS, Config, Interface, Network, Node
 from clussvc.model.ids import NetworkId
+from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import common_changes, private_changes
 from clussvc.model.records import Record
@@ -86,7 +87,9 @@ def set_network_priorities(config: Config, update: SetNetworkPriorities) -> Resu
             return not_internal(network.name)
     internal = {network.id: network.name for network in config.all_networks if network.internal}
     if sorted(update.networks) != sorted(internal):
-        return bad_argument(f"Name every internal network once; these are {', '.join(internal.values())}.")
+        return bad_argument(
+            "Name every internal network once; these are {internal}.", internal=Listed(internal.values())
+        )
     for priority, network in enumerate(networks, start=1):
         assert isinstance(network, Network)
         config = with_network(config, replace(network, priority=priority))
@@ -109,11 +112,28 @@ def _bad_targets(config: Config, network: Network, owner: str, update: SetNetwor
             try:
                 version = ipaddress.ip_address(target).version
             except ValueError:
-                return bad_property(owner, PING_TARGETS, f"{target[:80]!r} is no IP address")
+                return bad_property(
+                    owner,
+                    PING_TARGETS,
+                    Message("{target!r} is not an IP address", "not-ip-address", target=target[:80]),
+                )
             if "%" in target:
-                return bad_property(owner, PING_TARGETS, f"{target[:80]!r} names an interface; each node knows its own")
+                return bad_property(
+                    owner,
+                    PING_TARGETS,
+                    Message(
+                        "{target!r} names an interface; omit it, because each node uses its own",
+                        "names-interface-omit",
+                        target=target[:80],
+                    ),
+                )
             if version not in versions:
-                reason = f"{target} is an IPv{version} address, and no node has one of these on this network"
+                reason = Message(
+                    "{target} is an IPv{version} address, but no node has such an address on this network",
+                    "ping-target-family",
+                    target=target,
+                    version=version,
+                )
                 return bad_property(owner, PING_TARGETS, reason)
     return None
 
@@ -135,11 +155,21 @@ def _refusal_if_needed(config: Config, after: Config, network: Network) -> Repor
         return last_internal_network(network.name)
     for node in config.nodes.values():
         if not any(position < len(node.addresses) for position in internal):
-            return network_needed(network.name, f"{node.name} has an address on no other internal network")
+            return network_needed(
+                network.name,
+                Message("{node} has no address on any other internal network", "no-other-network", node=node.name),
+            )
     lost = connected_pairs(config) - connected_pairs(after)
     if lost:
         names = min(sorted(config.node_name(node) for node in pair) for pair in lost)
-        return network_needed(network.name, f"{' and '.join(names)} hear each other on no other internal network now")
+        return network_needed(
+            network.name,
+            Message(
+                "{names} cannot reach each other on any other internal network",
+                "no-other-network-in-common",
+                names=Listed(names, " and "),
+            ),
+        )
     return None
 
 
@@ -150,8 +180,11 @@ def check_on_internal_network(config: Config, addresses: tuple[str, ...]) -> Rep
         return None
     wanted = [network.name for network in config.all_networks if network.internal]
     return bad_argument(
-        f"A node needs an address on an internal network, and these are only {', '.join(wanted)}; give the node's"
-        f" addresses in the order of the networks: {', '.join(each.name for each in config.all_networks)}."
+        "A node needs an address on an internal network. The internal networks are {wanted}; give the node's addresses"
+        " in the order of the networks: {networks}.",
+        "node-needs-address",
+        wanted=Listed(wanted),
+        networks=Listed(each.name for each in config.all_networks),
     )
 
 
@@ -184,10 +217,15 @@ def _with_failbacks(before: Config, after: Config) -> Config:
 def _bad_interfaces(node: Node, interfaces: tuple[Interface, ...]) -> Report | None:
     addresses = [(each.position, each.address) for each in interfaces]
     if addresses != list(enumerate(node.addresses)):
-        return stale(f"{node.name} has other addresses by now")
+        return stale(Message("{node} has changed its addresses", "changed-addresses", node=node.name))
     for each in interfaces:
         if not 0 <= each.prefix <= 128 or len(each.adapter) > TEXT_LENGTH_MAX or len(each.trouble) > TEXT_LENGTH_MAX:
-            return bad_argument(f"What {node.name} tells of {each.address} is out of bounds.")
+            return bad_argument(
+                "The interface report of {node} about {address} is out of range.",
+                "interface-report-about",
+                node=node.name,
+                address=each.address,
+            )
     return None
 
 

@@ -13,6 +13,7 @@ from clussvc.global_update.refusals import quorum_change_unfinished, quorum_chan
 from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import SetQuorum
 from clussvc.model.config import Config
+from clussvc.model.messages import Listed, Message, Suggestion
 from clussvc.model.quorum import (
     DEVICE_LENGTH_MAX,
     HOLD_MS_RANGE,
@@ -36,9 +37,9 @@ def check_quorum(quorum: Quorum) -> Report | None:
     if quorum.hold_ms and not shortest_ms <= quorum.hold_ms <= longest_ms:
         return bad_property("the quorum", "HoldMs", f"{quorum.hold_ms} is outside {shortest_ms}..{longest_ms}")
     if quorum.generation < 0 or len(quorum.device) > DEVICE_LENGTH_MAX:
-        return bad_argument(f"A quorum device has at most {DEVICE_LENGTH_MAX} characters.")
+        return bad_argument("A quorum device has at most {limit} characters.", limit=DEVICE_LENGTH_MAX)
     if quorum.on_disk and not (quorum.device and _DISK.fullmatch(quorum.disk)):
-        return bad_argument("A quorum disk needs a device and the identifier that stands on it.")
+        return bad_argument("A quorum disk needs a device and the identifier stored on it.", "quorum-disk-needs")
     if quorum.on_disk and quorum.max_log_kb > quorum.log_capacity_kb:
         return bad_property("the quorum", "MaxLogSize", f"the disk has room for a log of {quorum.log_capacity_kb} KB")
     return None
@@ -60,14 +61,20 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
             return _refuse_with_witness(config, kind)
         if before.on_disk or kind is QuorumKind.DISK:
             return quorum_cannot_become(
-                before.kind.value, kind.value, "it has another log, which this release of clussvc prepares first"
+                before.kind.value,
+                kind.value,
+                Message("it needs a different log, which has not been prepared", "needs-different-log"),
             )
         if bad := _check_single_node(config, kind):
             return bad
     if update.max_log_kb and not before.on_disk:
         return bad_property("the quorum", "MaxLogSize", f"a {before.kind.value} has no log on a disk")
     if update.hold_ms and not before.on_disk:
-        return bad_property("the quorum", "HoldMs", f"nobody holds a {before.kind.value}")
+        return bad_property(
+            "the quorum",
+            "HoldMs",
+            Message("there is no disk lease in a {kind}", "no-disk-lease", kind=before.kind.value),
+        )
     if update.hold_ms < -1:
         return bad_property("the quorum", "HoldMs", f"{update.hold_ms} is no time")
     hold_ms = max(0, update.hold_ms) if update.hold_ms else before.hold_ms
@@ -130,7 +137,12 @@ def _check_single_node(config: Config, wanted: QuorumKind) -> Report | None:
     return quorum_cannot_become(
         config.quorum.kind.value,
         wanted.value,
-        f"a local quorum is one node's own; evict {', '.join(others)} first (cluster node NAME /evict)",
+        Message(
+            "a local quorum allows only one node; evict {others} first ({command})",
+            "local-quorum-allows",
+            others=Listed(others),
+            command=Suggestion("node evict", "NAME"),
+        ),
     )
 
 
@@ -139,9 +151,17 @@ def _refuse_with_witness(config: Config, wanted: QuorumKind) -> Report:
 
     A witness's decisions are valid only for a majority node set, and only for the current Raft log.
     """
-    reason = "it has a witness; remove that first (cluster /quorum /witness:none)"
+    reason = Message(
+        "it has a witness; remove that first ({command})",
+        "witness-remove-first",
+        command=Suggestion("quorum unset-witness"),
+    )
     if config.fencing_breaks_ties:
-        reason = "fencing breaks its ties; turn that off first (cluster /prop FencingTieBreaker=0)"
+        reason = Message(
+            "fencing breaks its ties; turn that off first ({command})",
+            "fencing-breaks-ties",
+            command=Suggestion("config set", "FencingTieBreaker=0"),
+        )
     return quorum_cannot_become(config.quorum.kind.value, wanted.value, reason)
 
 
@@ -160,9 +180,11 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
     if config.witness.configured or config.fencing_breaks_ties:
         return _refuse_with_witness(config, wanted.kind)
     if anew and not (wanted.replicated and wanted.kind is before.kind):
-        return quorum_cannot_become(before.kind.value, wanted.kind.value, "only a log among the nodes is begun anew")
+        return quorum_cannot_become(
+            before.kind.value, wanted.kind.value, Message("only a Raft log can be renewed", "only-raft-log")
+        )
     if wanted.same_log(before) and not anew:
-        return quorum_cannot_become(before.kind.value, wanted.kind.value, "its log is the same one")
+        return quorum_cannot_become(before.kind.value, wanted.kind.value, Message("both use the same log", "same-log"))
     if bad := _check_single_node(config, wanted.kind) or check_quorum(wanted) or _check_majority_up(config, wanted):
         return bad
     if wanted.on_disk and config.next_node_id - 1 > NODE_NUMBER_MAX:
@@ -208,5 +230,11 @@ def _check_majority_up(config: Config, wanted: Quorum) -> Report | None:
     return quorum_cannot_become(
         config.quorum.kind.value,
         wanted.kind.value,
-        f"{len(up)} of {len(config.voters)} voters are up, which is no majority; start {down} first",
+        Message(
+            "{count} of {voters} voters are up, which is not a majority; start {down} first",
+            "voters-up-no-majority",
+            count=len(up),
+            voters=len(config.voters),
+            down=down,
+        ),
     )

@@ -59,7 +59,7 @@ def report_lease_need(config: Config, update: ReportLeaseNeed) -> Result:
     if isinstance(node, Report):
         return node
     if update.lease_ms not in STEPS_MS:
-        return bad_argument(f"A node cannot need a lease of {update.lease_ms} ms.")
+        return bad_argument("A node cannot need a lease of {lease_ms} ms.", lease_ms=update.lease_ms)
     if not config.timing.adaptive:
         return Accepted(config=config)
     node = replace(node, needed_lease_ms=update.lease_ms, needed_lease_because=update.because[:REASON_LENGTH_MAX])

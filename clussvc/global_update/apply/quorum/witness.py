@@ -15,6 +15,7 @@ from clussvc.global_update.refusals import quorum_change_unfinished
 from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_node
 from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, SetWitness, SetWitnessCredential
 from clussvc.model.config import Config
+from clussvc.model.messages import Message
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Report, Severity, bad_argument, last_node, stale, voters_changed, witness_refused
 from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
@@ -29,9 +30,13 @@ def set_witness(config: Config, update: SetWitness) -> Result:
     if update.path and config.quorum.kind is not QuorumKind.MAJORITY:
         return witness_refused(f"the quorum is a {config.quorum.kind.value}, and only a majority node set counts votes")
     if len(update.path) > WITNESS_PATH_LENGTH_MAX or (update.path and not (is_store or update.path.startswith("/"))):
-        return bad_argument(f"The path of a witness is absolute and has at most {WITNESS_PATH_LENGTH_MAX} characters.")
+        return bad_argument(
+            "The path of a witness is absolute and has at most {limit} characters.", limit=WITNESS_PATH_LENGTH_MAX
+        )
     if update.path and not _TOKEN.fullmatch(update.token):
-        return bad_argument("A witness needs the token of the folder that was prepared for it.")
+        return bad_argument(
+            "A witness needs the token of the directory that was prepared for it.", "witness-needs-token"
+        )
     if is_store != bool(update.credential) or len(update.credential) > CREDENTIAL_LENGTH_MAX:
         return bad_argument("A witness with a URL needs a credential, and a directory takes none.")
     if not update.path and not config.witness.configured:
@@ -61,7 +66,7 @@ def set_witness_credential(config: Config, update: SetWitnessCredential) -> Resu
     if not is_store_url(config.witness.path) or update.token != config.witness.token:
         return stale("the witness has been replaced")
     if not 0 < len(update.credential) <= CREDENTIAL_LENGTH_MAX:
-        return bad_argument(f"The credential of a witness has 1 to {CREDENTIAL_LENGTH_MAX} characters.")
+        return bad_argument("The credential of a witness has 1 to {limit} characters.", limit=CREDENTIAL_LENGTH_MAX)
     message = f"The credential for the witness {config.witness.path} was replaced."
     return Accepted(
         config=replace(config, witness_credential=update.credential),
@@ -88,7 +93,7 @@ def open_witness(config: Config, update: OpenWitness) -> Result:
     if update.voters_version != config.voters_version:
         return voters_changed()
     if not config.has_arbiter or len(config.voters) % 2:
-        return stale("there is no witness, or the votes are an odd number")
+        return stale(Message("there is no witness, or the number of votes is odd", "witness-not-needed"))
     if config.witness_open:
         return Accepted(config=config)
     message = f"With {len(config.voters)} votes, {_arbiter(config)} may now break a tie."

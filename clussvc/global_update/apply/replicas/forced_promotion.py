@@ -29,12 +29,18 @@ def force_promotion(config: Config, primary: Resource, node: Node) -> Result:
     group = config.groups[primary.group]
     if primary.state is ResourceState.ONLINE and group.owned is not None:
         owner = config.node_name(group.owned)
-        return bad_argument(f"{primary.name!r} is online on {owner}: move the group to change the primary.")
+        return bad_argument(
+            "{primary!r} is online on {owner}: move the group to change the primary.", primary=primary.name, owner=owner
+        )
     if not primary.persistent_state:
-        return bad_argument(f"{primary.name!r} is meant to be offline. Bring it online first, then force a node.")
+        return bad_argument(
+            "{primary!r} is meant to be offline. Bring it online first, then force a node.", primary=primary.name
+        )
     online = (replica for replica in replicas_of(config, primary) if replica.state is ResourceState.ONLINE)
     if all(config.groups[replica.group].owned != node.id for replica in online):
-        return bad_argument(f"{primary.name!r} cannot be forced to {node.name}: no replica is online there.")
+        return bad_argument(
+            "{primary!r} cannot be forced to {node}: no replica is online there.", primary=primary.name, node=node.name
+        )
     forced = with_resources(config, [replace(primary, in_step=(node.id,), term=primary.term + 1)])
     if (bad := check_can_own(forced, group, node.id)) is not None:
         return bad

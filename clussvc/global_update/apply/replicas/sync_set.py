@@ -26,6 +26,7 @@ from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus, SetSyncSet
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
+from clussvc.model.messages import Message
 from clussvc.model.reports import Report, Severity, bad_argument, stale
 from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.replicas import WalHistory
@@ -52,7 +53,11 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
         )  # The forced promotion has been used.
     nodes = tuple(sorted(set(update.nodes) & config.nodes.keys()))
     if update.node not in nodes:
-        return bad_argument(f"Who leads {resource.name!r} is in step with itself.")
+        return bad_argument(
+            "The synchronous set of {resource!r} must contain the primary.",
+            "synchronous-set-contain",
+            resource=resource.name,
+        )
     if (update.timeline or update.read_quorum) and config.level >= 2:
         history = resource.history or WalHistory()
         history = replace(history, read_quorum=update.read_quorum or history.read_quorum)
@@ -90,7 +95,14 @@ def report_replica_status(config: Config, update: ReportReplicaStatus) -> Result
         return reporter
     leader = reporter if reporter.instance_of is None else primary_resource_of(config, reporter)
     if leader is None or config.groups[reporter.group].owned != update.node:
-        return stale(f"{config.node_name(update.node)} cannot speak for the copies of {reporter.name!r}")
+        return stale(
+            Message(
+                "{node} cannot report the status of the replicas of {reporter!r}",
+                "cannot-report-status",
+                node=config.node_name(update.node),
+                reporter=reporter.name,
+            )
+        )
     known = {each.node: each for each in (*leader.standings, *update.standings)}
     statuses = tuple(known[node.name] for node in config.nodes.values() if node.name in known)
     if reporter is leader:
@@ -130,15 +142,25 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
     if config.level >= 2 and uses_scores(config, resource):
         return force_promotion(config, resource, node)
     if not resource.in_step and not _is_mirror(config, resource):
-        return bad_argument(f"Nobody has led {resource.name!r} yet, so any node may.")
+        return bad_argument(
+            "Resource {resource!r} has never had a primary, so any node may become one.",
+            "never-had-primary",
+            resource=resource.name,
+        )
     group = config.groups[resource.group]
     leader = group.owned
     if leader is not None and config.level < 2:
-        return bad_argument(f"{resource.name!r} is on {config.node_name(leader)}: move the group to change its leader.")
+        return bad_argument(
+            "{resource!r} is on {node}: move the group to change the primary.",
+            "move-group-change",
+            resource=resource.name,
+            node=config.node_name(leader),
+        )
     if leader is not None and not _is_idle(config, resource, node.id):
         return bad_argument(
-            f"{resource.name!r} is on {config.node_name(leader)}. Move the group to change the primary, or take it "
-            "offline first to force one."
+            "{resource!r} is on {node}. Move the group to change the primary, or take it offline first to force one.",
+            resource=resource.name,
+            node=config.node_name(leader),
         )
     if leader not in (None, node.id):
         because = f"{node.name} was forced to become the primary"

@@ -14,8 +14,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from clussvc.global_update.apply.entry import Applied, apply
-from clussvc.global_update.checks.names import with_existing_name
 from clussvc.global_update.instances import with_instances
+from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import (
     AddDependency,
     AddJoinToken,
@@ -130,7 +130,6 @@ from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.settings import FAILOVER_HISTORY_MAX, JOIN_TOKENS_MAX, RECENT_REQUESTS_MAX
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.model.wording import plain_wording
 from clussvc.resources.checkpoints import checkpoint_id
 from clussvc.resources.dependency import graph_of
 from tests.unit.global_update.world import CORE, SECRET, SQL, WEB, parallel_nodes, resource, three_nodes
@@ -624,9 +623,7 @@ def test_repeating_requests_changes_nothing(steps: list[Step], data: st.DataObje
         again = apply(config, proposal(request, other))
         assert again.config is config
         assert () == again.records
-        stored = config.recent[RequestId(f"law-{request}")]
-        reworded = stored and with_existing_name(config, replace(stored, message=plain_wording(stored.message)))
-        assert again.refusal == reworded
+        assert again.refusal == recent_refusal(config, RequestId(f"law-{request}"))
 
 
 @given(updates=st.lists(LEAVES, max_size=12))

@@ -1,0 +1,112 @@
+"""Messages keep their fields and suggestions, on the way to a client too."""
+
+from __future__ import annotations
+
+import copy
+import json
+import shlex
+
+import pytest
+
+from clussvc import codec
+from clussvc.admin.redaction import redact_report
+from clussvc.compat.answers import released_fields
+from clussvc.global_update.refusals import property_changed
+from clussvc.model import reports
+from clussvc.model.messages import Flag, Message, Suggestion, Syntax, render, without_outcome
+from clussvc.model.reports import Report
+from clussvc.model.security.redaction import Redactor
+from clussvc.model.security.secrets import MASK
+
+
+def received(report):
+    return Report.from_plain(json.loads(json.dumps(report.to_plain())))
+
+
+def test_a_client_renders_suggestions_in_its_syntax_and_leaves_names_alone():
+    name = "cluster /force {x} is not a text"
+    advice = Message("run {command}, or use {option}", command=Suggestion("group stop", "My Web"), option=Flag("force"))
+    report = received(Report.of("busy", 1, "Group {group!r}: {advice}.", group=name, advice=advice))
+
+    assert report.message == f"Group {name!r}: run cluster group stop 'My Web', or use --force."
+    assert render(report, Syntax.CLUSTER_EXE) == f"Group {name!r}: run cluster group 'My Web' /offline, or use /force."
+    assert report.fields["group"] == name
+    assert report.fields["command"]["arguments"] == ["My Web"]
+
+
+@pytest.mark.parametrize("name", ["it's", "a b", "$HOME", "{0}", "WEB#1"])
+def test_suggestions_survive_a_shell(name):
+    suggestion = Suggestion("group move", name, "N1")
+
+    assert shlex.split(str(suggestion)) == ["cluster", "group", "move", name, "N1"]
+    assert shlex.split(suggestion.spelled(Syntax.CLUSTER_EXE)) == ["cluster", "group", name, "/moveto:N1"]
+
+
+def test_a_name_that_looks_like_an_option_follows_two_dashes():
+    assert str(Suggestion("node confirm-down", "-n")) == "cluster node confirm-down --force -- -n"
+
+
+def test_a_command_of_a_later_release_is_shown_as_sent():
+    part = {"command": "group dance", "arguments": ["A"], "text": "cluster group dance A"}
+    report = Report.from_plain(
+        {"code": "x", "status": 1, "message": "Run cluster group dance A", "parts": ["Run ", part]}
+    )
+
+    assert render(report, Syntax.CLUSTER_EXE) == report.message == "Run cluster group dance A"
+
+
+def test_plain_text_is_a_message_without_fields():
+    report = received(Report(code="x", status=1, message="Braces {stay}."))
+
+    assert (report.message, report.fields) == ("Braces {stay}.", {})
+    assert reports.bad_argument("Braces {stay}.").message == "Braces {stay}."
+
+
+def test_a_message_is_encoded_as_text_and_can_be_copied():
+    message = reports.limit_reached("groups", 5).message
+
+    assert type(codec.to_plain([message])[0]) is str
+    assert copy.deepcopy(message).fields == {"limit": 5, "what": "groups"}
+
+
+def test_the_outcome_can_be_left_out():
+    assert without_outcome(reports.bad_property("x", "P", "wrong").message) == "Property P of x: wrong."
+
+
+@pytest.mark.parametrize(
+    ("report", "secret"),
+    [
+        (property_changed("group 'SQL'", "Password", "'hunter1'", "'hunter2'"), "hunter"),
+        (reports.bad_property("resource 'R'", "Pin", Message("Pin is {value}; it must be 1", value=4711)), "4711"),
+        (reports.bad_argument("Bad {url!r}; use {option}", url="s3://u:pa\\ss1@h", option=Flag("force")), "ss1"),
+        (reports.group_not_found("known-secret"), "known-secret"),
+    ],
+)
+def test_fields_hide_what_the_message_hides(report, secret):
+    redacted = redact_report(report.to_plain(), Redactor(["known-secret"]).redact)
+
+    assert secret in json.dumps(report.fields)
+    assert secret not in json.dumps(redacted)
+    assert MASK in json.dumps(redacted["fields"])
+
+
+def test_fields_that_are_no_secret_stay():
+    report = property_changed("group 'SQL'", "Password", "'hunter1'", "'hunter2'")
+
+    assert redact_report(report.to_plain(), Redactor().redact)["fields"]["name"] == "Password"
+
+
+@pytest.mark.parametrize(
+    ("message", "fields"),
+    [
+        (
+            "Change 2 (Group.delete A) would be refused, so none was made: No.",
+            {"position": 2, "change": "Group.delete", "refusal": "No."},
+        ),
+        ("No. This is change 2 of 3; none of them was made.", {"position": 2, "changes": 3, "refusal": "No."}),
+        ("move: got an unexpected keyword argument 'reason'.", {"unexpected_arguments": ["reason"]}),
+        ("There is no group 'A'.", {}),
+    ],
+)
+def test_fields_are_recovered_from_released_nodes(message, fields):
+    assert released_fields(message) == fields
