@@ -394,7 +394,7 @@ class InsightHandler(Handler):
             sessions.end(link.id)
             raise
         self.access.audit("console_link", f"Console link {link.id} ({self.caller.role.word}) was issued.", self.author)
-        return {"link": served["link"], "fingerprint": served["fingerprint"]}
+        return cast("ConsoleLink", served)
 
     @property
     def _evidence(self) -> EvidenceCollector:
