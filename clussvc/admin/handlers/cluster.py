@@ -269,11 +269,11 @@ class ClusterHandler(Handler):
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version, anew=True)
 
     @makes(api.cluster.set_witness)
-    def set_witness(self, path: str, force: bool = False) -> Any:
+    def set_witness(self, path: str, force: bool = False) -> Update | DeferredUpdate:
         return self._new_witness(path, "", force=force) if path else updates.SetWitness(path="", token="")
 
     @makes(api.cluster.set_witness_store)
-    def set_witness_store(self, url: str, credential: str, force: bool = False) -> Any:
+    def set_witness_store(self, url: str, credential: str, force: bool = False) -> Update | DeferredUpdate:
         if url:
             return self._new_witness(url, credential, force=force)
         return _accepted(witness_choice.choose_credential(self.access, credential, force=force))
@@ -294,7 +294,7 @@ class ClusterHandler(Handler):
         return updates.Rename(kind="cluster", id="", name=self.new_name("cluster", new_name))
 
     @makes(api.cluster.change_many)
-    def change_many(self, changes: list[Change]) -> Any:
+    def change_many(self, changes: list[Change]) -> DeferredUpdate:
         return DeferredUpdate(lambda identifier: self._batch(changes, identifier))
 
     def _batch(self, changes: list[Change], identifier: str) -> Update:

@@ -98,7 +98,9 @@ class ConfigurationHandler(Handler):
         return {**found, **plan, "values": values, "notes": notes + found["notes"], "brief": False}
 
     @makes(api.configuration.apply)
-    def apply(self, document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None) -> Any:
+    def apply(
+        self, document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None
+    ) -> DeferredUpdate:
         return self._next_step(
             lambda: self._changes(document, prune=prune, cursor=cursor)[0], digest, restores=_restores(document, cursor)
         )
@@ -111,7 +113,7 @@ class ConfigurationHandler(Handler):
         return {**self._difference(previewer, changes, notes, brief=resume, restores=True), "undone": undone}
 
     @makes(api.configuration.undo)
-    def undo(self, cursor: int, digest: str, resume: bool = False) -> Any:
+    def undo(self, cursor: int, digest: str, resume: bool = False) -> DeferredUpdate:
         if self.config.level < 2:  # RecordUndo is not available, so only the reason can tell.
             self.reason = ": ".join(filter(None, (undo_cause(cursor), self.reason)))
         return self._next_step(

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.admin.checks.constraint_changes import busy_provider_refusal, with_whole_group_name
@@ -117,7 +117,7 @@ class GroupHandler(Handler):
         return encoded(replace(found, owner=suspended, because="") if suspended else found)
 
     @makes(api.group.create)
-    def create(self, name: str, on: str | None = None) -> Any:
+    def create(self, name: str, on: str | None = None) -> DeferredUpdate:
         node, stored = self.node(on).id if on else None, self.new_name("group", name)
         return DeferredUpdate(lambda identifier: updates.CreateGroup(group=GroupId(identifier), name=stored, on=node))
 

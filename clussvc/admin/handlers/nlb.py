@@ -159,7 +159,7 @@ class NlbHandler(Handler):
         return self._set_hosts(resource, instance, [*(each for each in instance.hosts if each.node != one.node), one])
 
     @makes(api.nlb.add_host)
-    def add_host(self, name: str, node: str, priority: str = "", dip: str = "") -> Any:
+    def add_host(self, name: str, node: str, priority: str = "", dip: str = "") -> Update:
         resource, instance = self.nlb_cluster(name)
         member = self.node(node)
         if instance.host(member.name) is not None:
@@ -179,7 +179,7 @@ class NlbHandler(Handler):
         return updates.Batch(updates=(parameters, updates.AddPossibleOwner(resource=resource.id, node=member.id)))
 
     @makes(api.nlb.remove_host)
-    def remove_host(self, name: str, node: str) -> Any:
+    def remove_host(self, name: str, node: str) -> Update:
         resource, instance = self.nlb_cluster(name)
         one = self._find_host(instance, node)
         if len(instance.hosts) == 1:
@@ -215,7 +215,7 @@ class NlbHandler(Handler):
         }
 
     @makes(api.nlb.delete)
-    def delete(self, name: str, whole_group: bool = False) -> Any:
+    def delete(self, name: str, whole_group: bool = False) -> Update:
         doomed = resources_to_delete(self.config, self.nlb_cluster(name)[0], whole_group=whole_group)
         deletions = tuple(updates.DeleteResource(resource=each.id) for each in doomed)
         return updates.Batch(updates=deletions, whole=self.config.level >= 1) if deletions[1:] else deletions[0]

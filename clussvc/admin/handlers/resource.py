@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.checks.checkpoint_paths import path_refusal
@@ -98,7 +98,7 @@ class ResourceHandler(Handler):
         separate_monitor: bool = False,
         common: list[Assigned] | None = None,
         private: list[Assigned] | None = None,
-    ) -> Any:
+    ) -> DeferredUpdate:
         info, name = self.type_info(type), self.new_name("resource", name)
         group_id = self.group(group).id
         blank = Resource(id=ResourceId(""), name=name, type=info.name, group=group_id)

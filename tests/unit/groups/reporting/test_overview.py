@@ -16,7 +16,7 @@ def overview(config, lines_max):
 
 
 def places(config):
-    return {line.group: line.places for line in overview(config, lines_max=9).lines}
+    return {line["group"]: tuple(line["places"]) for line in overview(config, lines_max=9)["lines"]}
 
 
 def test_cells_show_the_state_on_the_owner_and_availability_elsewhere():
@@ -42,10 +42,10 @@ def test_groups_with_problems_come_first():
     failed = resource("APP", "SQL", state=ResourceState.FAILED, detail="port 80 is taken.")
     config = cluster(group("A", 1), group("SQL", 1), group("IDLE", 1), resource("SITE", "A"), failed)
     shown = overview(config, lines_max=2)
-    assert (shown.sentence, shown.problems) == ("SQL has failed.", ("APP failed on NODE1: port 80 is taken.",))
-    assert [line.group for line in shown.lines] == ["SQL", "A"] and shown.groups == 3
+    assert (shown["sentence"], shown["problems"]) == ("SQL has failed.", ["APP failed on NODE1: port 80 is taken."])
+    assert [line["group"] for line in shown["lines"]] == ["SQL", "A"] and shown["groups"] == 3
 
     well = replace(config, resources={key: each for key, each in config.resources.items() if key != APP})
-    assert overview(well, lines_max=9).sentence == "The only started group is online."
-    assert overview(cluster(), lines_max=9).sentence == "No group is set to be online."
-    assert overview(well, lines_max=0).nodes[N2 - 1] == "NODE2"
+    assert overview(well, lines_max=9)["sentence"] == "The only started group is online."
+    assert overview(cluster(), lines_max=9)["sentence"] == "No group is set to be online."
+    assert overview(well, lines_max=0)["nodes"][N2 - 1] == "NODE2"
