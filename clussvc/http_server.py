@@ -12,7 +12,7 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Final
@@ -57,10 +57,12 @@ class Request:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Response:
-    """A complete response."""
+    """A response."""
 
     status: int
     body: bytes
+    stream: Generator[bytes, None, None] | None = None
+    """A body of unknown length, in place of ``body``. The server closes it, and then the connection."""
     content_type: str = PLAIN_TEXT
     headers: Mapping[str, str] = field(default_factory=dict)
     close: bool = False
@@ -184,6 +186,10 @@ class HttpServer:
                         connection=connection,
                     )
                 )
+                if response.stream is not None:
+                    connection.settimeout(self._limits.send_s)
+                    _send_stream(connection, parser, response, response.stream)
+                    return None
             close = response.close or not self._limits.keep_alive
         connection.settimeout(self._limits.send_s)
         connection.sendall(_encode(parser, response, with_body=method != "HEAD", close=close))
@@ -241,3 +247,16 @@ def _encode(parser: h11.Connection, response: Response, *, with_body: bool, clos
     head = parser.send(h11.Response(status_code=status.value, reason=status.phrase, headers=list(headers.items())))
     body = parser.send(h11.Data(data=response.body)) if with_body else b""
     return head + body + parser.send(h11.EndOfMessage())
+
+
+def _send_stream(
+    connection: socket.socket, parser: h11.Connection, response: Response, stream: Generator[bytes, None, None]
+) -> None:
+    with contextlib.closing(stream):
+        headers = {"Content-Type": response.content_type, **response.headers, "Connection": "close"}
+        status = HTTPStatus(response.status)
+        head = h11.Response(status_code=status.value, reason=status.phrase, headers=list(headers.items()))
+        connection.sendall(parser.send(head))
+        for part in stream:
+            connection.sendall(parser.send(h11.Data(data=part)))
+        connection.sendall(parser.send(h11.EndOfMessage()))

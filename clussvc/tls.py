@@ -8,6 +8,7 @@ peer's identity is a URI in its certificate, so host names are not checked.
 from __future__ import annotations
 
 import ssl
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
@@ -45,6 +46,30 @@ def load_keys(context: ssl.SSLContext, authority: Path, own: Path, key: Path | N
             if authority.with_name(name).exists():
                 context.load_verify_locations(authority.with_name(name))
         context.load_cert_chain(own, key)
+
+
+def own_hosts(names: tuple[str, ...], addresses: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the hosts that a node's certificate always covers."""
+    return tuple(dict.fromkeys(host.lower() for host in (*names, *addresses)))
+
+
+def named_context(
+    context_for: Callable[[tuple[str, ...]], ssl.SSLContext], names: tuple[str, ...], addresses: tuple[str, ...]
+) -> ssl.SSLContext:
+    """Return a server context for a node's names and addresses. ``context_for`` builds one for a list of hosts.
+
+    It also covers the node's names in whatever domain the client requests, so the node needs no DNS lookup.
+    """
+    own = own_hosts(names, addresses)
+
+    def qualify(connection: ssl.SSLObject | ssl.SSLSocket, requested: str | None, _context: object) -> None:
+        short = {name.lower().partition(".")[0] for name in names}
+        if requested and requested.lower() not in own and requested.lower().partition(".")[0] in short:
+            connection.context = context_for((*own, requested.lower()))
+
+    context = context_for(own)
+    context.sni_callback = qualify
+    return context
 
 
 def _new(protocol: int) -> ssl.SSLContext:

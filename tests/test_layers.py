@@ -82,6 +82,7 @@ INTERFACES_MAY_IMPORT = (
 """The model, the admin client, the console's server and authentication, and what ``nlb`` parses without a service."""
 
 WORKS_WITHOUT_A_SERVICE = {
+    "cluster_cli.console.identity": ("clussvc.comms.named_certificate",),
     "cluster_cli.survey": ("clussvc.insight", "clussvc.setup.node_config"),
     "cluster_cli.commands": (
         "clussvc.insight",

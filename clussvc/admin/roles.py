@@ -5,6 +5,7 @@
 * Over TCP, the caller's certificate, signed by the cluster's certificate authority, names the cluster, role and user in
   a URI: ``clussvc://CLUSTER_ID/admin/ROLE/NAME``. A node certificate gives no access here: nodes communicate over their
   own connections, so a stolen node key is not also an administrator's key.
+* Over HTTP, the caller has such a certificate, or an API token whose role is in the configuration.
 """
 
 from __future__ import annotations
@@ -12,12 +13,13 @@ from __future__ import annotations
 import grp
 import os
 import pwd
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from urllib.parse import unquote
 
 from clussvc.api.roles import Role as Role
 from clussvc.api.roles import find_role as find_role
+from clussvc.model.security.api_tokens import ApiToken, find_token
 
 OPERATORS_GROUP = "clussvc"
 LINK_S = 300
@@ -40,9 +42,12 @@ class Caller:
     key: str = ""
     """The key id by which the certificate can be revoked. Also set for a console session opened with a certificate."""
     ends_ms: int = 0
-    """When that certificate expires; 0 without one."""
+    """When that certificate or the token expires; 0 without one."""
     session: str = ""
     """The console session that the call belongs to."""
+    token: str = ""
+    """The hash of the API token that the call was made with."""
+    over_http: bool = False
 
 
 def caller_by_uid(uid: int, gid: int) -> Caller:
@@ -57,17 +62,37 @@ def caller_by_uid(uid: int, gid: int) -> Caller:
     return Caller(who=name, role=Role.OPERATOR if operators_gid() in groups else None, local=True)
 
 
-def on_behalf(caller: Caller, behalf: object, of_session: Callable[[str], Caller | None]) -> Caller:
+def on_behalf(
+    caller: Caller, behalf: object, of_session: Callable[[str], Caller | None], tokens: Iterable[ApiToken] = ()
+) -> Caller:
     """Return the user on whose behalf a local administrator, such as the web console, makes a call.
 
-    ``behalf`` is either ``[name, role, address, key]`` or ``[console session, address]``. Any other value, or any other
-    caller, gets no role.
+    ``behalf`` is ``[name, role, address, key]``, ``[console session, address]``, or a mapping with the token or
+    certificate of an HTTP client. Any other value, or any other caller, gets no role.
     """
+    if not caller.local or caller.role is not Role.ADMINISTRATOR:
+        return Caller(who=caller.who, role=None)
     match behalf:
-        case [str(who), str(role), str(address), str(key)] if caller.local and caller.role is Role.ADMINISTRATOR:
+        case [str(who), str(role), str(address), str(key)]:
             return Caller(who=who, role=find_role(role), address=address[:100], key=key)
-        case [str(session), str(address)] if caller.local and caller.role is Role.ADMINISTRATOR:
+        case [str(session), str(address)]:
             return replace(of_session(session) or Caller(who="", role=None), address=address[:100], session=session)
+        case {"token": str(digest), "address": str(address)}:
+            holder = Caller(who="", role=None, address=address[:100], token=digest, over_http=True)
+            token = find_token(tokens, digest)
+            if token is None:
+                return holder
+            return replace(holder, who=token.holder, role=find_role(token.role), ends_ms=token.expires_ms)
+        case {
+            "certificate": str(pem),
+            "who": str(who),
+            "role": str(role),
+            "address": str(address),
+            "key": str(key),
+            "ends_ms": int(ends_ms),
+        }:
+            holder = Caller(who=who, role=find_role(role), address=address[:100], over_http=True)
+            return replace(holder, certificate=pem, key=key, ends_ms=ends_ms)
     return Caller(who=caller.who, role=None)
 
 

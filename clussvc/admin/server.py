@@ -14,7 +14,7 @@ socket and a TLS port cannot coexist), and cache their TLS contexts indefinitely
 Clients may be ours, or any Pyro5 proxy with the JSON serializer.
 
 Remote clients authenticate with a client certificate (mTLS), and local ones by their peer credentials. The timeouts and
-limits protect against denial of service. This is an RPC interface; there is no REST API.
+limits protect against denial of service. For the REST API, see :mod:`cluster_cli.http_api`.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ from clussvc.linux.connection_table import ConnectionTable, shut_down
 from clussvc.linux.net.freebind import bind_early
 from clussvc.model.errors import ClusterError
 from clussvc.ports import ClusterAccess
-from clussvc.tls import load_keys, server_context
+from clussvc.tls import load_keys, named_context, server_context
 
 log = logging.getLogger(__name__)
 
@@ -463,32 +463,21 @@ def _server_context(tls: TlsSettings) -> ssl.SSLContext:
 
 
 def _named_context(tls: TlsSettings, names: tuple[str, ...], addresses: tuple[str, ...]) -> ssl.SSLContext:
-    """Return a context whose certificate passes the host name check of an ordinary TLS client, such as plain Pyro5.
-
-    It also covers the node's names in whatever domain the client requests, so the node needs no DNS lookup.
-    """
-    context, load_named = _server_context(tls), tls.load_named
+    """Return a context whose certificate passes the host name check of an ordinary TLS client, such as plain Pyro5."""
+    load_named = tls.load_named
     if load_named is None:
-        return context
-    own = tuple(dict.fromkeys(each.lower() for each in (*names, *addresses)))
+        return _server_context(tls)
 
-    def load(into: ssl.SSLContext, hosts: tuple[str, ...]) -> None:
+    def context_for(hosts: tuple[str, ...]) -> ssl.SSLContext:
+        context = _server_context(tls)
         try:
-            load_named(into, hosts)
+            load_named(context, hosts)
         except (OSError, ClusterError) as problem:
             # Our own client checks the node identity instead of the host name, and must still be able to connect.
             log.warning("admin.certificate-without-names: %s", problem)
+        return context
 
-    def qualify(connection: ssl.SSLObject | ssl.SSLSocket, requested: str | None, _context: object) -> None:
-        short = {name.lower().partition(".")[0] for name in names}
-        if requested and requested.lower() not in own and requested.lower().partition(".")[0] in short:
-            qualified = _server_context(tls)
-            load(qualified, (*own, requested.lower()))
-            connection.context = qualified
-
-    load(context, own)
-    context.sni_callback = qualify
-    return context
+    return named_context(context_for, names, addresses)
 
 
 def _listen_tcp(tls: TlsSettings) -> socket.socket:

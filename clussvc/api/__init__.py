@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from clussvc.api import fence as fence
     from clussvc.api import file_server as file_server
     from clussvc.api import group as group
+    from clussvc.api import http_api as http_api
     from clussvc.api import insight as insight
     from clussvc.api import mirror as mirror
     from clussvc.api import net_interface as net_interface
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from clussvc.api import postgresql as postgresql
     from clussvc.api import resource as resource
     from clussvc.api import resource_type as resource_type
+    from clussvc.api import token as token
     from clussvc.api import upkeep as upkeep
 else:
 

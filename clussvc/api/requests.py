@@ -32,6 +32,8 @@ MODULES: Final = {
     "EventStream": "event_stream",
     "Insight": "insight",
     "Upkeep": "upkeep",
+    "HttpApi": "http_api",
+    "Token": "token",
     "Nlb": "nlb",
     "PostgreSQL": "postgresql",
     "Mirror": "mirror",

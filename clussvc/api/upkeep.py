@@ -53,7 +53,7 @@ def outcome(request: str) -> RequestOutcome:
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential")
 def backup(offset: int = 0) -> BackupPiece:
     """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
-    one.
+    one. Over HTTP, the first piece is the whole backup.
     """
 
 

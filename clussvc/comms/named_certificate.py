@@ -21,12 +21,16 @@ def load_named_certificate(keys: Path, context: ssl.SSLContext, hosts: tuple[str
 
     Raises OSError or ClusterError.
     """
-    with locked_directory(keys):
-        own, certificate, key = ((keys / name).read_bytes() for name in ("node.pem", "ca.pem", "ca.key"))
-        # The ssl module reads certificates only from files.
-        with open(memfd_create("certificate"), "wb", buffering=0) as file:
-            file.write(_derive(own, KeyPair(certificate=certificate, key=key), hosts))
-            context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", keys / "node.key")
+    # The ssl module reads certificates only from files.
+    with locked_directory(keys), open(memfd_create("certificate"), "wb", buffering=0) as file:
+        file.write(named_certificate(keys, hosts))
+        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", keys / "node.key")
+
+
+def named_certificate(keys: Path, hosts: tuple[str, ...]) -> bytes:
+    """Return the certificate (PEM) that this process presents for these hosts. Raises OSError or ClusterError."""
+    own, certificate, key = ((keys / name).read_bytes() for name in ("node.pem", "ca.pem", "ca.key"))
+    return _derive(own, KeyPair(certificate=certificate, key=key), hosts)
 
 
 @functools.lru_cache(maxsize=16)

@@ -21,6 +21,7 @@ from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.resources.stops import DeletedResource, Kill
+from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import MoveCause, NodeState, ResourceState, StartWait
 from clussvc.model.tags import tagged
@@ -647,6 +648,8 @@ class Config:
     certificates: tuple[Certificate, ...] = ()
     certificate_expiry_ms: Mapping[str, int] = field(default_factory=dict)
     """For the key of a recorded certificate, when its latest renewal expires; from functional level 2 on."""
+    api_tokens: tuple[ApiToken, ...] = ()
+    """The tokens of the HTTP API, from functional level 3 on."""
     changes: int = 0
     """The number of value changes, from functional level 1 on. A restore uses it to check that the node's event history
     is complete.

@@ -518,6 +518,7 @@ class ClusterService(Runtime):
                 "restart": self._hot_restart.answer,
                 **of_quorum.topics,
                 "nlb": self._balancers.answer,
+                "http-api": self._console.http_api_state,
                 "samples": self._sampler.answer,
             },
             self._readiness.check_now,

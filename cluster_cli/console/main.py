@@ -1,4 +1,4 @@
-"""The HTTPS server of the web console. :mod:`clussvc.service.workers.console` starts and configures it.
+"""The HTTPS server of the web console and the HTTP API. :mod:`clussvc.service.workers.console` starts it.
 
 Pages authenticate with a header that they set themselves, which prevents cross-site request forgery (CSRF).
 
@@ -8,7 +8,6 @@ This web UI (dashboard) uses no session cookie, and its Content Security Policy 
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import json
 import os
 import select
@@ -17,8 +16,8 @@ import ssl
 import sys
 import threading
 import time
-from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, cast
 
@@ -26,9 +25,10 @@ from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
 from clussvc.http_server import HttpServer, Limits, Request, Response
 from clussvc.model.errors import ClusterError
-from clussvc.tls import load_keys, server_context
 from cluster_cli.console import api
+from cluster_cli.console.identity import ServerIdentity
 from cluster_cli.console.passwords import TooManyAttempts, by_password, is_still_allowed
+from cluster_cli.console.slots import Slots
 from cluster_cli.console.tokens import Grant, TokenStore
 from cluster_cli.grammar.syntax import SyntaxProblem
 from cluster_cli.session import CommandFailed
@@ -71,13 +71,14 @@ class Console:
         self.used_s = time.monotonic()
         self.pages = {f"/{each.relative_to(PAGES)}": each for each in PAGES.rglob("*") if each.suffix in KINDS}
         self.pages["/"] = PAGES / "index.html"
-        self._active_requests, self._active_requests_changed = Counter[str](), threading.Condition()
-        self._certificate = Path(settings["ConsoleCertificate"] or f"{settings['keys']}/node.pem")
+        self._slots = Slots(total=REQUESTS_MAX, per_holder=REQUESTS_PER_USER_MAX, wait_s=10)
+        self._http_api = _http_api(settings)
+        self._identity = ServerIdentity(settings)
         self.served()
-        self._context()
+        self._identity.context()
         family = socket.AF_INET6 if ":" in settings["host"] else socket.AF_INET
         listener = socket.create_server((settings["host"], int(settings["port"])), family=family, backlog=BACKLOG)
-        self._http = HttpServer(listener, self._route, LIMITS, refuse=_refusal, tls=self._context)
+        self._http = HttpServer(listener, self._route, LIMITS, refuse=_refusal, tls=self._identity.context)
         self.port = self._http.port
         self._http.start()
 
@@ -87,20 +88,14 @@ class Console:
 
     def served(self) -> dict[str, str]:
         """Return the console's URL and its certificate fingerprint."""
-        host, text = self._settings["host"], self._certificate.read_text()
-        first = text.partition(ssl.PEM_HEADER)[2].partition(ssl.PEM_FOOTER)[0]
-        digest = hashlib.sha256(ssl.PEM_cert_to_DER_cert(ssl.PEM_HEADER + first + ssl.PEM_FOOTER)).digest()
+        host = self._settings["host"]
         url_host = f"[{host}]" if ":" in host else host
-        return {"address": f"https://{url_host}:{self._settings['port']}/", "fingerprint": digest.hex(":").upper()}
-
-    def _context(self) -> ssl.SSLContext:
-        """Build a TLS context. This is done for each connection, because certificates are renewed."""
-        context, keys = server_context(require_client=False), self._settings["keys"]
-        key = None if self._settings["ConsoleCertificate"] else Path(keys, "node.key")
-        load_keys(context, Path(keys, "ca.pem"), self._certificate, key, for_people=True)
-        return context
+        return {"address": f"https://{url_host}:{self._settings['port']}/", "fingerprint": self._identity.fingerprint()}
 
     def _route(self, request: Request) -> Response:
+        if request.target.startswith("/api/"):
+            response = self._http_api(request)
+            return replace(response, headers={**HEADERS, **response.headers})
         if request.method == "GET":
             page = self.pages.get(request.target)
             return (
@@ -198,7 +193,7 @@ class Console:
                     session.checked_s = self.used_s
                 else:
                     request = {"leave": self.sessions.lookup(token, use_up=True)}
-            with self._request_slot(session.who):
+            with self._slots.held_by(session.who):
                 answer = api.answer(self._settings["socket"], session.id, address, request)
         except (TimeoutError, TooManyAttempts):
             return 503, {"error": "Too many pages are open on this node; use another node."}
@@ -209,24 +204,6 @@ class Console:
         except (ClusterError, SyntaxProblem) as error:
             return 200, {"error": error.message}
         return self._unauthorized(SESSION_ENDED) if "leave" in request else (200, {"ok": answer})
-
-    @contextlib.contextmanager
-    def _request_slot(self, who: str) -> Iterator[None]:
-        """Wait until another request may be sent to the service. Raises TimeoutError."""
-
-        def has_room() -> bool:
-            return self._active_requests.total() < REQUESTS_MAX and self._active_requests[who] < REQUESTS_PER_USER_MAX
-
-        with self._active_requests_changed:
-            if not self._active_requests_changed.wait_for(has_room, 10):
-                raise TimeoutError
-            self._active_requests[who] += 1
-        try:
-            yield
-        finally:
-            with self._active_requests_changed:
-                self._active_requests -= Counter([who])
-                self._active_requests_changed.notify_all()
 
 
 def _response(status: int, content_type: str, body: bytes, *, close: bool = False) -> Response:
@@ -239,8 +216,19 @@ def _json(status: int, answer: Mapping[str, Any]) -> Response:
     return _response(status, "application/json", json.dumps(answer).encode(), close=status != 200)
 
 
-def _refusal(status: int, message: str) -> Response:
-    return _json(status, {"error": message})
+def _refusal(status: int, message: str, code: str = "") -> Response:
+    """Refuse a request. Pages read ``error``, and clients of the HTTP API read the other keys."""
+    code = code or ("too-large" if status in (413, 431) else "bad-request")
+    return _json(status, {"error": message, "code": code, "message": message, "fields": {}})
+
+
+def _http_api(settings: Mapping[str, Any]) -> Callable[[Request], Response]:
+    """Return the handler of requests below /api. The HTTP API is imported only if it is enabled."""
+    if settings.get("HttpApi") != "1":
+        return lambda _: _refusal(404, "The HTTP API is disabled; run 'cluster api enable'.", "api-disabled")
+    from cluster_cli.http_api.app import http_api
+
+    return http_api(settings["socket"], settings["cluster"])
 
 
 def main() -> None:
@@ -252,7 +240,7 @@ def main() -> None:
     settings = json.loads(sys.stdin.readline())
     try:
         console = Console(settings)
-    except (OSError, ValueError, OverflowError) as error:
+    except (OSError, ValueError, OverflowError, ClusterError) as error:
         print(json.dumps({"error": f"{error}; see the properties ConsolePort and ConsoleCertificate"}), flush=True)
         return
     print("{}", flush=True)

@@ -24,6 +24,7 @@ _SETTINGS: Final = {
         Field(name="ClusterLogSize", control="number", unit=units.SETTINGS["clusterlogsize"].unit),
         Field(name="ClusterLogLevel", control="choice", choices=_LOG_LEVELS),
         Field(name="ConsolePasswords", control="flag"),
+        Field(name="HttpApi", control="flag"),
     )
 }
 """The cluster's private properties whose numbers are not shown as they are."""

@@ -30,6 +30,7 @@ class FakeConsole:
     access: FakeAccess
     console: Console
     socket: str
+    authority: Authority
 
     @property
     def address(self) -> str:
@@ -65,18 +66,24 @@ class FakeConsole:
 
 
 @contextlib.contextmanager
-def fake_console(directory: Path, access: FakeAccess) -> Iterator[FakeConsole]:
+def fake_console(directory: Path, access: FakeAccess, **properties: str) -> Iterator[FakeConsole]:
     """Serve the console on a free port."""
     authority = Authority.create(cluster_id=access.config().cluster, cluster_name=access.config().name)
     key, request = new_signing_request("NODE1")
     certificate = authority.sign_node_request(request, node_id=1, node_name="NODE1")
-    for name, content in {"node.key": key, "node.pem": certificate, "ca.pem": authority.pair.certificate}.items():
+    files = {
+        "node.key": key,
+        "node.pem": certificate,
+        "ca.pem": authority.pair.certificate,
+        "ca.key": authority.pair.key,
+    }
+    for name, content in files.items():
         (directory / name).write_bytes(content)
     path = directory / "admin.sock"
     settings = {"host": "127.0.0.1", "port": 0, "keys": directory, "socket": str(path), "ConsolePasswords": ""}
-    settings |= {"cluster": access.config().cluster, "ConsoleCertificate": ""}
+    settings |= {"cluster": access.config().cluster, "ConsoleCertificate": "", "node": "NODE1", **properties}
     with AdminServer(access, path), contextlib.closing(Console(settings)) as console:
-        yield FakeConsole(access, console, str(path))
+        yield FakeConsole(access, console, str(path), authority)
 
 
 @contextlib.contextmanager

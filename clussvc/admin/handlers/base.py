@@ -66,6 +66,7 @@ from clussvc.model.messages import Message, Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.security.api_tokens import find_token
 from clussvc.model.security.certificate_expiry import has_expired
 from clussvc.model.security.redaction import USER_TEXT
 from clussvc.model.service_log.lines import stamp
@@ -89,6 +90,12 @@ _IDENTIFIERS: Final = uuid.UUID("6f0c8b1e-6a0f-4b0e-9d55-2f1d7a6f3b10")
 
 _BATCH_METHODS: Final = ("change_many", "apply", "undo")
 """Methods that consist of other changes, and so cannot be part of a batch."""
+
+_NOT_FOR_TOKENS: Final = Report(
+    code="access-denied",
+    status=5,
+    message="An API token cannot obtain other credentials or a backup. Use a certificate, or work on a node.",
+)
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -133,7 +140,8 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
 
         def respond(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
             if "behalf" in kwargs:
-                caller = on_behalf(self.caller, kwargs.pop("behalf"), self.access.console_sessions().caller_of)
+                of_session, tokens = self.access.console_sessions().caller_of, self.access.config().api_tokens
+                caller = on_behalf(self.caller, kwargs.pop("behalf"), of_session, tokens)
                 self = type(self)(self.access, caller, self.kinds)
             answer = attempt(self, *args, **kwargs)
             if "report" in answer or (changes and answer["notes"]):
@@ -146,6 +154,8 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
         def attempt(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
             try:
                 self.require(declared.role)
+                if declared.nature == "credential" and self.caller.token:
+                    raise Refused(_NOT_FOR_TOKENS)
                 request, self._redacts_output = None, not changes and method.__name__ != "fingerprint"
                 if not changes and kwargs.pop("fresh", False) is not False:
                     self.catch_up()
@@ -265,7 +275,9 @@ class Handler:
         return without_printed_secrets(config, self.access.redactor()) if self._redacts_output else config
 
     def require(self, role: Role) -> None:
-        """Refuse a caller that has a lower role or whose certificate or session is no longer valid."""
+        """Refuse a caller that has a lower role or whose certificate, token or session is no longer valid."""
+        if self.caller.token:
+            self._require_valid_token()
         if self.caller.key and is_locked_out(self.config, self.caller):
             message = Message(
                 "This certificate of {who} was revoked. Run '{command}' on a node to create a new one.",
@@ -277,14 +289,31 @@ class Handler:
             raise Refused(Report(code="session-ended", status=5, message="Your session has ended."))
         if self.caller.role is None or self.caller.role < role:
             raise Refused(reports.access_denied(self.caller.who, role.word))
-        if self.caller.ends_ms and not self.in_batch:
+        if self.caller.ends_ms and not self.caller.token and not self.in_batch:
             self._require_unexpired(len(self.config.nodes))
+
+    def _require_valid_token(self) -> None:
+        token = find_token(self.access.config().api_tokens, self.caller.token)
+        if token is None:
+            message = Message("The API token is unknown or was revoked. Ask an administrator for a new one.")
+        elif not self.in_batch and self._has_expired(token.expires_ms, nodes=1):
+            template = "The API token {token} expired on {date}. Ask an administrator for a new one."
+            message = Message(template, token=token.name, date=stamp(token.expires_ms)[:10])
+        else:
+            return
+        address, what = self.caller.address, f"the expired token {token.name}" if token else "an unknown token"
+        event = f"A request from {address} with {what} was refused."
+        self.access.audit("token_refused", event, Author(place=address), warning=True)
+        raise Refused(Report(code="access-denied", status=5, message=message))
+
+    def _has_expired(self, ends_ms: int, nodes: int) -> bool:
+        if all(clock_ms <= ends_ms for clock_ms in self.access.clocks_ms(CLOCKS_AGE_MS)):
+            return False
+        return has_expired(ends_ms, self.access.clocks_ms(CLOCKS_RECENT_MS), nodes)
 
     def _require_unexpired(self, nodes: int) -> None:
         ends_ms = self.caller.ends_ms
-        if all(each <= ends_ms for each in self.access.clocks_ms(CLOCKS_AGE_MS)):
-            return
-        if has_expired(ends_ms, self.access.clocks_ms(CLOCKS_RECENT_MS), nodes):
+        if self._has_expired(ends_ms, nodes):
             message = Message(
                 "The certificate of {who} expired on {date} according to the clocks of most nodes. Run '{command}' on"
                 " a node to create a new one.",

@@ -36,6 +36,7 @@ class EventStreamHandler(Handler):
         # Move the cursor past filtered events, or every later poll would return at once.
         known = self.access.history(after=cursor, limit=1, only=Selection(newest=True)) if only != EVERYTHING else []
         entries = self.access.history(after=cursor, limit=limit, wait_ms=min(wait_ms, POLL_WAIT_MS_MAX), only=only)
+        self.require(api.event_stream.poll.role)  # The credential may have been revoked during the wait.
         reached = (entries or known)[-1].cursor if entries or known else cursor
         oldest = self.access.history(after=0, limit=1)
         lost = bool(cursor and oldest and oldest[0].cursor > cursor and oldest[0].record.name != "cluster.formed")

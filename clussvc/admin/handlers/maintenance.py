@@ -122,7 +122,9 @@ class UpkeepHandler(ConsoleAccess):
             self.require_quorum_if_remote("A backup")
             self._backup = self.access.backup()
             self.access.audit("backup", "A backup with all keys and secrets was made.", self.author)
-        return {"piece": base64.b64encode(self._backup[offset:][:PIECE_BYTES]).decode(), "size": len(self._backup)}
+        # The backup is kept with the connection, and each HTTP request has a new one.
+        piece = self._backup[offset:] if self.caller.over_http else self._backup[offset:][:PIECE_BYTES]
+        return {"piece": base64.b64encode(piece).decode(), "size": len(self._backup)}
 
     @answers(api.upkeep.test_notification)
     def test_notification(self) -> NotificationTest:

@@ -12,6 +12,7 @@ from clussvc.admin.handlers.event_stream import EventStreamHandler
 from clussvc.admin.handlers.fence import FenceHandler
 from clussvc.admin.handlers.file_server import FileServerHandler
 from clussvc.admin.handlers.group import GroupHandler
+from clussvc.admin.handlers.http_api import HttpApiHandler, TokenHandler
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.handlers.maintenance import UpkeepHandler
 from clussvc.admin.handlers.mirror import MirrorHandler
@@ -37,6 +38,8 @@ HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "EventStream": EventStreamHandler,
     "Insight": InsightHandler,
     "Upkeep": UpkeepHandler,
+    "HttpApi": HttpApiHandler,
+    "Token": TokenHandler,
     "Nlb": NlbHandler,
     "PostgreSQL": PostgreSQLHandler,
     "Mirror": MirrorHandler,

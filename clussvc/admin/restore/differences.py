@@ -73,6 +73,7 @@ def fixed_settings(config: Config) -> dict[str, str]:
         "paused nodes": [node.name for node in config.nodes.values() if node.paused],
         "networks": [network.name for network in config.all_networks],
         "administrators' certificates": certificates,
+        "API tokens": [token.name for token in config.api_tokens],
     }
     settings = {
         "the cluster's name": config.name,

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from clussvc.global_update.apply import (
+    api_tokens,
     certificates,
     checkpoints,
     cluster,
@@ -44,6 +45,7 @@ from clussvc.global_update.updates import (
     ClearQuarantine,
     CloseWitness,
     ConfirmNodeDown,
+    CreateApiToken,
     CreateFenceDevice,
     CreateGroup,
     CreateResource,
@@ -101,6 +103,7 @@ from clussvc.global_update.updates import (
     ResourcesStable,
     RestartResources,
     ResumeNode,
+    RevokeApiToken,
     RevokeCertificate,
     RotateKeys,
     SaveCheckpoint,
@@ -145,6 +148,8 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     RecordCertificate: certificates.record_certificate,
     RecordAudit: certificates.record_audit,
     RevokeCertificate: certificates.revoke_certificate,
+    CreateApiToken: api_tokens.create_api_token,
+    RevokeApiToken: api_tokens.revoke_api_token,
     ClearFailures: groups.clear_failures,
     OfflineGroup: groups.offline_group,
     AllowStart: constraints.allow_start,

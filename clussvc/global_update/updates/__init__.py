@@ -14,7 +14,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from clussvc.global_update.updates.certificates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys
+from clussvc.global_update.updates.certificates import (
+    CreateApiToken,
+    RecordAudit,
+    RecordCertificate,
+    RevokeApiToken,
+    RevokeCertificate,
+    RotateKeys,
+)
 from clussvc.global_update.updates.checkpoints import SaveCheckpoint, SetCheckpoints
 from clussvc.global_update.updates.cluster import (
     AddJoinToken,
@@ -138,6 +145,7 @@ __all__ = [
     "ClearQuarantine",
     "CloseWitness",
     "ConfirmNodeDown",
+    "CreateApiToken",
     "CreateCluster",
     "CreateFenceDevice",
     "CreateGroup",
@@ -202,6 +210,7 @@ __all__ = [
     "ResourcesStable",
     "RestartResources",
     "ResumeNode",
+    "RevokeApiToken",
     "RevokeCertificate",
     "RotateKeys",
     "SaveCheckpoint",
@@ -245,6 +254,8 @@ class Batch:
 Update = (
     RecordCertificate
     | RevokeCertificate
+    | CreateApiToken
+    | RevokeApiToken
     | RotateKeys
     | RecordAudit
     | RecordUndo

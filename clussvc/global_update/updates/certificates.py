@@ -1,10 +1,11 @@
-"""Updates for administrators' certificates, key rotation and audit events."""
+"""Updates for administrators' certificates, API tokens, key rotation and audit events."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
 from clussvc.model.ids import NodeId
+from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.tags import tagged
 
 
@@ -27,6 +28,22 @@ class RevokeCertificate:
 
     name: str
     key: str = ""
+
+
+@tagged("CreateApiToken")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CreateApiToken:
+    """Record a token of the HTTP API. Its secret is never in the log."""
+
+    token: ApiToken
+
+
+@tagged("RevokeApiToken")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RevokeApiToken:
+    """Revoke the token with that name."""
+
+    name: str
 
 
 @tagged("ExchangeKeys")

@@ -16,6 +16,7 @@ from typing import Any, Final
 from urllib.parse import quote, unquote
 
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.security.api_tokens import TOKEN_PATTERN
 from clussvc.model.security.secrets import MASK, embedded_secrets, looks_secret, masked_text
 
 USER_TEXT: Final = "user_text"
@@ -75,7 +76,7 @@ class Redactor:
         for hint, pattern in _SENTENCES:
             if hint in masked:
                 masked = pattern.sub(self._sentence, masked)
-        masked = masked_text(masked)
+        masked = TOKEN_PATTERN.sub(MASK, masked_text(masked))
         if masked == text and len(text) <= CLEAN_LENGTH_MAX:
             if len(self._clean) >= CLEAN_TEXTS_MAX:
                 self._clean.clear()

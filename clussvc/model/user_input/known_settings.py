@@ -81,6 +81,7 @@ SETTINGS: Final[Mapping[str, Mapping[str, Callable[[str], object]]]] = {
         "ConsolePasswords": _one_of("0", "1"),
         "ConsolePort": _number(0, 65_535),
         "EventLog": _system_logs,
+        "HttpApi": _one_of("0", "1"),
         "MetricsPort": _number(0, 65_535),
         "NotifyCaFile": _absolute,
         "NotifyEvents": notification.check_event_patterns,
@@ -101,6 +102,7 @@ SETTINGS: Final[Mapping[str, Mapping[str, Callable[[str], object]]]] = {
 
 _PREFIXES: Final = ("notify", "clusterlog", "console", "metrics")
 _PORTS: Final = ("ConsolePort", "MetricsPort")
+_HTTP_API: Final = ("HttpApi", "ConsolePort")
 _LOGIN: Final = ("NotifyMailSecurity", "NotifyMailUser", "NotifyMailPassword")
 _SHELL_WORDS: Final = frozenset({"|", "||", "&", "&&", ";", "<", ">", ">>", "2>", "2>>", "&>", "2>&1"})
 
@@ -162,6 +164,9 @@ def setting_problems(config: Config, owner: PropertyOwner, names: Iterable[str])
             yield SettingProblem(
                 name=spelled, reason=f"{', '.join(doubtful)} matches none of the usual events", certain=False
             )
+        if spelled in _HTTP_API and tuple(map(config.setting, _HTTP_API)) == ("1", "0"):
+            reason = "the HTTP API uses the console's port, so HttpApi=1 and ConsolePort=0 exclude each other"
+            yield SettingProblem(name=spelled, reason=reason)
         if spelled in _LOGIN:
             yield from _login_problems(config, spelled)
         if spelled in _PORTS and text.strip("0") and (user := _user_of_port(config, spelled, int(text))):

@@ -13,7 +13,7 @@ from clussvc.model.user_input.spelling import closest_name
 
 EVENT_NAMES: Final = {
     "cluster": "certificate changed formed hold level more outage properties quorum renamed token undo witness"
-    " witness-closed witness-open",
+    " witness-closed witness-open api-token",
     "copies": "forced in-step",
     "fence": "begins changed created deleted done failed on properties renamed self used",
     "group": "changed created deleted failed overlap"

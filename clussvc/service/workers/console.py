@@ -1,5 +1,5 @@
-"""Manager of the web console process, which runs while the cluster has a ConsolePort, or after a sign-in link was
-requested.
+"""Manager of the web console process, which runs while the cluster has a ConsolePort or the HTTP API, or after a
+sign-in link was requested.
 
 The process receives its settings and the tickets of sign-in links through a pipe, and exits when the pipe closes.
 """
@@ -20,11 +20,16 @@ import structlog
 from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
 from clussvc.setup.node_config import NodeConfig
 
-PROPERTIES: Final = ("ConsolePort", "ConsoleCertificate", "ConsolePasswords")
+PROPERTIES: Final = ("ConsolePort", "ConsoleCertificate", "ConsolePasswords", "HttpApi")
 DEFAULT_PORT: Final = "3345"
 REPLY_TIMEOUT_S: Final = 30.0
+CHECK_S: Final = 5.0
+"""How often a process that should always run is started again if it has ended."""
+RETRY_S: Final = 30.0
+"""The pause after it has failed to start."""
 
 log = structlog.get_logger()
 
@@ -38,13 +43,27 @@ class ConsoleManager:
         self._lock = threading.Lock()
         self._wanted = self._settings = dict.fromkeys(PROPERTIES, "")
         self._process: subprocess.Popen[str] | None = None
+        self._stopped = threading.Event()
+        self._problem = ""
+        """Why the process could not be started."""
 
     def update_config(self, config: Config) -> None:
         """Apply the console settings of a new configuration. Does not block."""
         wanted = {name: config.setting(name) for name in PROPERTIES}
+        if wanted["HttpApi"] == "1":
+            wanted["node"] = config.node_name(NodeId(self._node_config.node_id))
         if wanted != self._wanted:
             self._wanted = wanted
-            threading.Thread(target=self._change, name="console", daemon=True).start()
+            threading.Thread(target=self._supervise, args=(wanted,), name="console", daemon=True).start()
+
+    def http_api_state(self, _question: Mapping[str, Any]) -> dict[str, Any]:
+        """Answer another node's query with the URL of the HTTP API, or with why it is not served."""
+        # The lock is held while the process starts.
+        with self._lock:
+            if not self._is_running() or self._settings["HttpApi"] != "1":
+                return {"problem": self._problem or "The console's process is not running."}
+            host, port = self._node_config.addresses[0], self._settings["ConsolePort"] or DEFAULT_PORT
+        return {"url": f"https://{f'[{host}]' if ':' in host else host}:{port}/api/v1"}
 
     def link(self, link_id: str, who: str) -> Mapping[str, str]:
         """Create a sign-in link; see ``ClusterAccess.console_link``."""
@@ -59,29 +78,45 @@ class ConsoleManager:
         return {"link": f"{served['address']}#ticket={ticket}", "fingerprint": served["fingerprint"]}
 
     def stop(self) -> None:
-        """Stop the console process."""
+        """Stop the console process for good."""
+        self._stopped.set()
+        self._end_process()
+
+    def _end_process(self) -> None:
         process, self._process = self._process, None
         if process is not None:
             process.kill()
             process.communicate()
             self.sessions.end_all(links=False)
 
-    def _change(self) -> None:
-        with self._lock:
-            try:
-                if self._wanted["ConsolePort"] not in ("", "0"):
+    def _supervise(self, wanted: Mapping[str, str]) -> None:
+        """Apply the settings, and keep a permanent process running until they change."""
+        while wanted is self._wanted and not self._stopped.is_set():
+            with self._lock:
+                if not _is_permanent(self._wanted):
+                    if self._settings != self._wanted:
+                        self._end_process()
+                    return
+                try:
                     self._ensure_running()
-                elif self._settings != self._wanted:
-                    self.stop()
-            except ClusterError as error:
-                log.warning("console.refused", because=error.message)
+                    self._problem = ""
+                except ClusterError as error:
+                    if error.message != self._problem:
+                        log.warning("console.refused", because=error.message)
+                    self._problem = error.message
+            self._stopped.wait(RETRY_S if self._problem else CHECK_S)
+
+    def _is_running(self) -> bool:
+        process = self._process
+        return process is not None and process.poll() is None
 
     def _ensure_running(self) -> None:
-        if self._process is not None and self._process.poll() is None and self._settings == self._wanted:
+        if self._is_running() and self._settings == self._wanted:
             return
-        self.stop()
+        self._end_process()
         self._settings, file, port = self._wanted, self._node_config, self._wanted["ConsolePort"]
-        own = {"host": file.addresses[0], "port": port or DEFAULT_PORT, "stays": bool(port), "cluster": file.cluster_id}
+        own: dict[str, object] = {"host": file.addresses[0], "port": port or DEFAULT_PORT, "cluster": file.cluster_id}
+        own["stays"] = _is_permanent(self._settings)
         self._request({**self._settings, **own, "socket": str(file.socket), "keys": str(file.keys)})
 
     def _request(self, what: Mapping[str, object]) -> Any:
@@ -95,6 +130,11 @@ class ConsoleManager:
         except (OSError, ValueError) as error:
             answer = {"error": str(error)}
         if "error" in answer:
-            self.stop()
+            self._end_process()
             raise ClusterError("console-failed", f"The console cannot be served: {answer['error']}.")
         return answer
+
+
+def _is_permanent(settings: Mapping[str, str]) -> bool:
+    port = settings["ConsolePort"]
+    return port != "0" and (bool(port) or settings["HttpApi"] == "1")

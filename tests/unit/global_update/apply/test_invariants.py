@@ -29,6 +29,7 @@ from clussvc.global_update.updates import (
     ClearQuarantine,
     CloseWitness,
     ConfirmNodeDown,
+    CreateApiToken,
     CreateCluster,
     CreateFenceDevice,
     CreateGroup,
@@ -92,6 +93,7 @@ from clussvc.global_update.updates import (
     ResourceStatus,
     RestartResources,
     ResumeNode,
+    RevokeApiToken,
     RevokeCertificate,
     RotateKeys,
     SaveCheckpoint,
@@ -128,6 +130,7 @@ from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import FAILOVER_HISTORY_MAX, JOIN_TOKENS_MAX, RECENT_REQUESTS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resources.checkpoints import checkpoint_id
@@ -239,6 +242,8 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(RecordCertificate, name=st.just("ann"), key=st.sampled_from("ab"), role=st.just("operator")),
     st.builds(RecordCertificate, name=st.just("ann"), key=st.just("a"), role=st.just(""), expires_ms=st.integers(1, 3)),
     st.builds(RecordAudit, action=st.just("backup"), message=st.just("A backup was made."), node=st.just(1)),
+    st.builds(CreateApiToken, token=st.builds(ApiToken, name=st.sampled_from("ab"), expires_ms=SMALL)),
+    st.builds(RevokeApiToken, name=st.sampled_from("ab")),
     st.builds(RevokeCertificate, name=st.just("ann"), key=st.sampled_from(["", "a"])),
     st.builds(SetQuorum, kind=st.none() | st.sampled_from(QuorumKind), max_log_kb=SMALL),
     st.builds(NodeSettled, node=NODES, incarnation=SMALL, settling_version=st.integers(3, 7)),

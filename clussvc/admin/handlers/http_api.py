@@ -1,0 +1,108 @@
+"""The API objects HttpApi and Token: the switch of the HTTP API, and its credentials."""
+
+from __future__ import annotations
+
+import re
+import secrets
+import time
+from typing import TYPE_CHECKING, Final
+
+from clussvc import api
+from clussvc.admin.handlers.base import CLOCKS_AGE_MS, WHO_LENGTH_MAX, Handler, Refused, answers, makes
+from clussvc.admin.handlers.properties import private_changes_of
+from clussvc.admin.roles import Role, find_role
+from clussvc.api.arguments import assigned
+from clussvc.api.token import DEFAULT_VALID_S
+from clussvc.global_update.updates import CreateApiToken, RevokeApiToken, SetClusterProperties, Update
+from clussvc.model import reports
+from clussvc.model.messages import Listed, Message
+from clussvc.model.security.api_tokens import PREFIX, SECRET_BYTES, ApiToken, hash_of
+from clussvc.model.security.certificate_expiry import issue_time_ms
+
+if TYPE_CHECKING:
+    from clussvc.api.results.access import HttpApiStatus, HttpEndpoint, Identity, NewToken, TokenStatus
+
+SETTING: Final = "HttpApi"
+TOKEN_LEVEL: Final = 3
+VALID_DAYS_MAX: Final = 3_650
+
+
+class HttpApiHandler(Handler):
+    """The HTTP API."""
+
+    @answers(api.http_api.status)
+    def status(self) -> HttpApiStatus:
+        if self.config.setting(SETTING) != "1":
+            return {"enabled": False, "nodes": []}
+        nodes: list[HttpEndpoint] = [
+            {"node": node, "url": reply.get("url", ""), "problem": reply.get("silent") or reply.get("problem", "")}
+            for node, reply in self.access.inquire({"topic": "http-api"}).items()
+        ]
+        return {"enabled": True, "nodes": nodes}
+
+    @answers(api.http_api.whoami)
+    def whoami(self) -> Identity:
+        assert self.caller.role is not None
+        return {"who": self.caller.who, "role": self.caller.role.word, "expires_ms": self.caller.ends_ms}
+
+    @makes(api.http_api.enable)
+    def enable(self) -> Update:
+        return SetClusterProperties(private=private_changes_of(self.config, [assigned(SETTING, 1)], []))
+
+    @makes(api.http_api.disable)
+    def disable(self) -> Update:
+        return SetClusterProperties(private=private_changes_of(self.config, [], [SETTING]))
+
+
+class TokenHandler(Handler):
+    """API tokens."""
+
+    @answers(api.token.status)
+    def status(self) -> list[TokenStatus]:
+        now_ms = time.time_ns() // 1_000_000
+        return [
+            {
+                "name": token.name,
+                "role": token.role,
+                "expires_ms": token.expires_ms,
+                "expired": token.expires_ms < now_ms,
+                "created_by": token.created_by,
+            }
+            for token in self.config.api_tokens
+        ]
+
+    @answers(api.token.create)
+    def create(self, name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "") -> NewToken:
+        self.reason = self.checked_reason(why)
+        self._check(name)
+        granted = find_role(role)
+        if granted is None:
+            roles = Listed(known.word for known in Role)
+            raise Refused(reports.bad_argument(Message("The role of a token is one of: {known}.", known=roles)))
+        if not 1 <= valid_s <= VALID_DAYS_MAX * 86_400:
+            message = Message("A token can be valid for 1 second to {limit} days.", limit=VALID_DAYS_MAX)
+            raise Refused(reports.bad_argument(message))
+        self.require_quorum_if_remote("An API token")
+        secret = PREFIX + secrets.token_hex(SECRET_BYTES)
+        token = ApiToken(
+            name=name,
+            role=granted.word,
+            secret_sha256=hash_of(secret),
+            expires_ms=issue_time_ms(self.access.clocks_ms(CLOCKS_AGE_MS)) + valid_s * 1_000,
+            created_by=self.caller.who[:WHO_LENGTH_MAX],
+        )
+        if refusal := self.execute(CreateApiToken(token=token), None):
+            raise Refused(refusal)
+        return {"name": name, "role": token.role, "expires_ms": token.expires_ms, "token": secret}
+
+    @makes(api.token.revoke)
+    def revoke(self, name: str) -> Update:
+        self._check(name)
+        return RevokeApiToken(name=name)
+
+    def _check(self, name: str) -> None:
+        if self.config.level < TOKEN_LEVEL:
+            raise Refused(reports.needs_level(TOKEN_LEVEL, self.config.level))
+        # The message does not quote the name, which may be a secret that was given by mistake.
+        if not re.fullmatch(r"\w[\w.@-]{0,63}", name, re.ASCII):
+            raise Refused(reports.bad_argument("The name of a token has 1 to 64 letters, digits or the signs _ . @ -."))

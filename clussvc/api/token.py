@@ -1,0 +1,32 @@
+"""The API object Token. Revocable credentials for the HTTP API."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from clussvc.api.requests import ApiObject
+from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.access import NewToken, TokenStatus
+
+OBJECT: Final = ApiObject("Token")
+
+DEFAULT_VALID_S: Final = 90 * 86_400
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def status() -> list[TokenStatus]:
+    """Return the API tokens, without their secrets. An expired token is listed until it is revoked."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="credential")
+def create(name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "") -> NewToken:
+    """Create an API token that is valid on every node, by default for 90 days. The cluster stores only a hash, so
+    the ``token`` is returned once. Needs functional level 3.
+    """
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def revoke(name: str) -> None:
+    """Revoke an API token. This also ends its event streams."""

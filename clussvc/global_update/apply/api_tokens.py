@@ -1,0 +1,40 @@
+"""Handlers that create and revoke API tokens."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from clussvc.global_update.result import Accepted, Result, event_records
+from clussvc.global_update.updates import CreateApiToken, RevokeApiToken
+from clussvc.model.config import Config
+from clussvc.model.reports import Report, limit_reached, object_exists
+from clussvc.model.security.api_tokens import ApiToken
+
+API_TOKENS_MAX: Final = 500
+
+
+def create_api_token(config: Config, update: CreateApiToken) -> Result:
+    """Record a token under a name that is not in use."""
+    token = update.token
+    if any(known.name.casefold() == token.name.casefold() for known in config.api_tokens):
+        return object_exists("token", token.name)
+    if len(config.api_tokens) >= API_TOKENS_MAX:
+        return limit_reached("API tokens", API_TOKENS_MAX)
+    return _accepted(config, (*config.api_tokens, token), f"API token {token.name} ({token.role}) was created.")
+
+
+def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
+    """Delete the record of a token."""
+    revoked = next((token for token in config.api_tokens if token.name.casefold() == update.name.casefold()), None)
+    if revoked is None:
+        return Report.of(
+            "token-not-found", 1168, "There is no API token {token!r}; check the list of tokens.", token=update.name
+        )
+    kept = tuple(token for token in config.api_tokens if token is not revoked)
+    return _accepted(config, kept, f"API token {revoked.name} was revoked.")
+
+
+def _accepted(config: Config, tokens: tuple[ApiToken, ...], message: str) -> Accepted:
+    events = event_records("cluster.api-token", message, kind="cluster", subject=config.name)
+    return Accepted(config=replace(config, api_tokens=tokens), records=events)

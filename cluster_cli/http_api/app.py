@@ -1,0 +1,133 @@
+"""The Falcon application: one resource for each route, and the answers to errors."""
+
+from __future__ import annotations
+
+import functools
+import json
+import logging
+import re
+import secrets
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+import falcon
+
+from clussvc.admin.client import CommandRefused
+from clussvc.http_server import Request, Response
+from clussvc.model.errors import ClusterError
+from cluster_cli.console.slots import Slots
+from cluster_cli.http_api import events, openapi, wsgi
+from cluster_cli.http_api.callers import Client, Service
+from cluster_cli.http_api.errors import STATUSES, ApiError, bad_argument, from_service
+from cluster_cli.http_api.routes import Arguments, Route, routes
+
+KEY_IGNORED: Final = "This request is not a change, so its Idempotency-Key was ignored. Repeating it runs it again."
+_CODES_OF_ROUTER: Final = {404: "route-not-found", 405: "method-not-allowed"}
+
+log = logging.getLogger(__name__)
+
+
+class RequestResource:
+    """Serves one route by POST."""
+
+    def __init__(self, route: Route, service: Service, slots: Slots) -> None:
+        self._route, self._service, self._slots = route, service, slots
+
+    def on_post(self, request: falcon.Request, response: falcon.Response) -> None:
+        """Make the request with the arguments in the body."""
+        client = self._service.authenticate(request)
+        # A form of another site cannot send this type, so it also protects browsers that send no Origin.
+        if (request.content_type or "").partition(";")[0].strip().casefold() != falcon.MEDIA_JSON:
+            raise ApiError(415, "unsupported-media-type", "Send the header 'Content-Type: application/json'.")
+        if request.query_string:
+            raise bad_argument("The arguments of a POST belong in its JSON body, not in the URL.")
+        self._call(client, self._route.from_body(request.bounded_stream.read()), request, response)
+
+    def _call(self, client: Client, arguments: Arguments, request: falcon.Request, response: falcon.Response) -> None:
+        declaration, key = self._route.declaration, request.get_header(openapi.KEY_HEADER)
+        values, notes = arguments.declared, []
+        if self._route.takes_request_id:
+            request_id = secrets.token_hex(16) if key is None else _request_id(key)
+            response.set_header(openapi.KEY_HEADER, request_id)
+            values = [request_id, *values]
+        elif key is not None and declaration.nature != "read":
+            notes.append(KEY_IGNORED)
+        with self._slots.held_by(client.who), self._service.connected(client.behalf) as connection:
+            result = connection.call_once(declaration.object, declaration.method, *values, **arguments.options)
+        _send(response, {"result": result, "notes": connection.notes + notes})
+
+
+class QueryResource(RequestResource):
+    """Serves one route by POST and by GET."""
+
+    def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
+        """Make the request with the arguments in the URL."""
+        client = self._service.authenticate(request)
+        if request.content_length:
+            raise bad_argument("The arguments of a GET belong in the URL. Use POST to send a body.")
+        self._call(client, self._route.from_url(request.params), request, response)
+
+
+class DocumentResource:
+    """Serves the OpenAPI document, which is built for the first client that asks for it."""
+
+    def __init__(self, service: Service) -> None:
+        self._service = service
+
+    def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
+        """Send the document."""
+        self._service.authenticate(request)
+        _send(response, openapi.document())
+
+
+def http_api(socket_path: str, cluster_id: str) -> Callable[[Request], Response]:
+    """Return the handler of all requests below /api."""
+    service, slots = Service(socket_path, cluster_id), Slots(total=16, per_holder=8, wait_s=5)
+    application = falcon.App()
+    for route in routes().values():
+        resource = QueryResource if route.allows_get else RequestResource
+        application.add_route(route.path, resource(route, service, slots))
+    application.add_route(events.PATH, events.EventStream(service))
+    application.add_route(openapi.PATH, DocumentResource(service))
+    application.add_error_handler(Exception, _send_error)
+    application.add_error_handler(falcon.HTTPError, _send_error)
+    return functools.partial(wsgi.respond, application)
+
+
+def _request_id(key: str) -> str:
+    if not re.fullmatch(openapi.KEY_PATTERN, key):
+        raise bad_argument("An Idempotency-Key has 8 to 64 ASCII characters without spaces, such as a UUID.")
+    return key.strip('"')
+
+
+def _send(response: falcon.Response, body: Mapping[str, Any]) -> None:
+    response.data = f"{json.dumps(body)}\n".encode()
+
+
+def _send_error(request: falcon.Request, response: falcon.Response, problem: Exception, _: dict[str, Any]) -> None:
+    error = _as_error(problem)
+    response.status = error.status
+    if isinstance(problem, falcon.HTTPError):
+        response.set_headers(problem.headers or {})
+    if error.status == 401:
+        response.set_header("WWW-Authenticate", "Bearer")
+    if error.status in (429, 503):
+        response.retry_after = 1
+    _send(response, error.body)
+
+
+def _as_error(problem: Exception) -> ApiError:
+    match problem:
+        case ApiError():
+            return problem
+        case CommandRefused() | ClusterError():
+            return from_service(problem)
+        case TimeoutError():
+            return ApiError(429, "too-many-requests", f"{STATUSES[429]} Try again, or use another node.")
+        case falcon.HTTPError():
+            status = problem.status_code if problem.status_code in _CODES_OF_ROUTER else 400
+            return ApiError(
+                status, _CODES_OF_ROUTER.get(status, "bad-request"), f"{STATUSES[status]} See {openapi.PATH}."
+            )
+    log.error("The HTTP API failed.", exc_info=problem)
+    return ApiError(500, "internal-error", "An internal error occurred; see the journal of the service for details.")

@@ -1,0 +1,83 @@
+"""The event history as a stream of server-sent events (SSE).
+
+An event's id is its cursor, which is the same on every node, so a client can resume anywhere with ``Last-Event-ID``.
+The service checks the credential in every poll, so a stream ends when it is revoked or expires.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Generator, Mapping
+from typing import Annotated, Any, Final
+
+import falcon
+import msgspec
+
+from clussvc import api
+from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.model.errors import ClusterError
+from clussvc.model.records import Selection
+from cluster_cli.console.slots import Slots
+from cluster_cli.http_api.callers import Client, Service
+from cluster_cli.http_api.errors import from_service
+from cluster_cli.http_api.routes import BASE, converted
+
+PATH: Final = f"{BASE}/events"
+POLL_MS: Final = 5_000
+"""The longest silence. Writing keeps proxies from closing the stream, and detects clients that have left."""
+EVENTS_PER_POLL: Final = 200
+
+
+class StreamParameters(msgspec.Struct, forbid_unknown_fields=True):
+    """The query parameters of a stream."""
+
+    after: Annotated[
+        int, msgspec.Meta(ge=-1, lt=2**53, description="A cursor; 0 for all events, -1 for new ones.")
+    ] = -1
+    object: Annotated[str, msgspec.Meta(description="Only events about this object.")] = ""
+    kind: Annotated[str, msgspec.Meta(description="A kind of object, or an event name such as group.moved.")] = ""
+
+
+class EventStream:
+    """The resource that serves streams."""
+
+    def __init__(self, service: Service) -> None:
+        self._service = service
+        self._slots = Slots(total=16, per_holder=8, wait_s=0)
+
+    def on_get(self, request: falcon.Request, response: falcon.Response) -> None:
+        """Start a stream. On a reconnect the header takes precedence, because the URL is still the first one."""
+        client = self._service.authenticate(request)
+        given = dict(request.params)
+        if last_id := request.get_header("Last-Event-ID"):
+            given["after"] = last_id
+        stream = self._stream(client, converted(given, StreamParameters, "events", strict=False))
+        next(stream)
+        response.content_type = "text/event-stream"
+        response.stream = stream
+
+    def _stream(self, client: Client, wanted: StreamParameters) -> Generator[bytes, None, None]:
+        """Yield nothing once the stream is open, and then its messages. Errors before that get an HTTP status."""
+        with self._slots.held_by(client.who), self._service.connected(client.behalf) as connection:
+            cursor = wanted.after if wanted.after >= 0 else connection.send(api.event_stream.newest(1))["cursor"]
+            yield b""
+            try:
+                yield from _follow(connection, cursor, Selection(object=wanted.object, kind=wanted.kind))
+            except (CommandRefused, ClusterError) as problem:
+                yield _message("event: error", from_service(problem).body)
+
+
+def _follow(connection: ClusterClient, cursor: int, only: Selection) -> Generator[bytes, None, None]:
+    while True:
+        # An id without data moves the client's position, but is not an event.
+        yield f"id: {cursor}\n\n".encode()
+        page = connection.send(api.event_stream.poll(cursor, EVENTS_PER_POLL, POLL_MS, only))
+        if page["lost"]:
+            yield _message("event: lost", {"after": cursor})
+        for event in page["events"]:
+            yield _message(f"id: {event['cursor']}", event)
+        cursor = page["cursor"]
+
+
+def _message(head: str, data: Mapping[str, Any]) -> bytes:
+    return f"{head}\ndata: {json.dumps(data)}\n\n".encode()

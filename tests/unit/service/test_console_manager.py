@@ -1,0 +1,48 @@
+"""When the console's process runs."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+from clussvc.model.config import Config
+from clussvc.service.workers import console
+from tests.waiting import wait_until
+
+
+class Process:
+    exit_code = None
+
+    def poll(self):
+        return self.exit_code
+
+    def kill(self):
+        self.exit_code = -9
+
+    def communicate(self):
+        pass
+
+
+def test_the_http_api_alone_keeps_the_process_running_until_it_is_disabled(monkeypatch):
+    node = SimpleNamespace(node_id=1, addresses=("192.0.2.1",), cluster_id="c", socket="s", keys="k")
+    manager, started = console.ConsoleManager(node), []
+
+    def start(settings):
+        assert (settings["stays"], settings["port"]) == (True, "3345")
+        manager._process = Process()
+        started.append(manager._process)
+
+    monkeypatch.setattr(manager, "_request", start)
+    monkeypatch.setattr(console, "CHECK_S", 0.01)
+    try:
+        manager.update_config(Config(cluster="c", name="C", private={"HttpApi": "1"}))
+        wait_until(lambda: started, "the process is started")
+        assert manager.http_api_state({}) == {"url": "https://192.0.2.1:3345/api/v1"}
+
+        started[0].exit_code = 1
+        wait_until(lambda: len(started) == 2, "the process is started again")
+
+        manager.update_config(Config(cluster="c", name="C"))
+        wait_until(lambda: started[1].exit_code, "the process is ended")
+        assert "problem" in manager.http_api_state({})
+    finally:
+        manager.stop()
