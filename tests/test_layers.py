@@ -20,7 +20,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 LAYERS = {
     CORE: (
         "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "insight", "health",
-        "constraints", "api", "compat",
+        "constraints", "api", "operations", "compat",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
@@ -47,6 +47,7 @@ MAY_IMPORT = {
     "health": {"membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
     "insight": {"membership", "resources", "global_update", "groups", "health", "constraints"},
     "api": {"groups", "health", "insight"},  # Their dataclasses declare some results.
+    "operations": {"api"},  # Steps reach the cluster only through requests.
     # Adapters.
     "resources.monitor": {"resources.types", "resources.sdk"},  # The monitor calls the entry points of types.
     "resources.types": {"resources.sdk", "nlb.nic", "nlb.host.control_socket"},
@@ -70,6 +71,8 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.model",
     "clussvc.api",
     "clussvc.admin.client",
+    "clussvc.admin.operations.client",
+    "clussvc.operations",
     "clussvc.admin.roles",
     "clussvc.admin.own_certificate",
     "clussvc.linux.files",

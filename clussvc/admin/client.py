@@ -30,7 +30,7 @@ from typing import TYPE_CHECKING, Any, cast, overload
 from clussvc.admin import chunking
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
 from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES
-from clussvc.api.requests import Change, Query, R, declaration_of
+from clussvc.api.requests import Change, Query, R, Start, declaration_of
 from clussvc.api.requests import plain as plain_request
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
@@ -39,6 +39,9 @@ from clussvc.model.user_input.text import read_text
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import EventRow
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationRow
 
 CONNECT_TIMEOUT_S = 5.0
 CALL_TIMEOUT_S = 60.0
@@ -334,14 +337,22 @@ class ClusterClient:
     @overload
     def send(self, request: Change, *, request_id: str | None = None, reason: str = "") -> None: ...
 
+    @overload
+    def send(self, request: Start, *, request_id: str | None = None, reason: str = "") -> OperationRow: ...
+
     def send(
-        self, request: Query[R] | Change, *, fresh: bool = False, request_id: str | None = None, reason: str = ""
+        self,
+        request: Query[R] | Change | Start,
+        *,
+        fresh: bool = False,
+        request_id: str | None = None,
+        reason: str = "",
     ) -> Any:
-        """Send a request of :mod:`clussvc.api`: a query as :meth:`call` does, and a change as :meth:`change` does."""
+        """Send a request of :mod:`clussvc.api`: a query as :meth:`call` does, and any other as :meth:`change` does."""
         object_, method = request[:2]
         args, kwargs = plain_request(declaration_of(request).without_defaults(request.args, request.kwargs))
         kwargs |= {name: value for name, value in (("fresh", fresh), ("reason", reason)) if value}
-        if isinstance(request, Change):
+        if isinstance(request, Change | Start):
             return self.change(object_, method, *args, request=request_id, **kwargs)
         return self.call(object_, method, *args, **kwargs)
 
@@ -368,10 +379,10 @@ class ClusterClient:
         """
         return self._result(self._invoke(object_, method, args, {**kwargs, **self.always}))
 
-    def change(self, object_: str, method: str, *args: Any, request: str | None = None, **kwargs: Any) -> None:
+    def change(self, object_: str, method: str, *args: Any, request: str | None = None, **kwargs: Any) -> Any:
         """Make a change at most once. A lost connection or an unknown outcome is retried with the same request id.
 
-        The keyword ``reason`` is recorded in the event history.
+        The keyword ``reason`` is recorded in the event history. The start of an operation returns its row.
 
         Raises the same errors as :meth:`call`, but ``outcome-unknown`` and ``connection-lost`` only after ATTEMPTS_MAX
         attempts or REPEAT_WITHIN_S. Once an attempt may have taken effect, the outcome stays unknown even if a later
@@ -382,8 +393,7 @@ class ClusterClient:
         until_s = time.monotonic() + REPEAT_WITHIN_S
         for attempt in range(1, ATTEMPTS_MAX + 1):
             try:
-                self.call_once(object_, method, request, *args, **kwargs)
-                return
+                return self.call_once(object_, method, request, *args, **kwargs)
             except CommandRefused as refused:
                 undecided = lost and refused.report.code in UNDECIDED
                 if refused.report.code != "outcome-unknown" and not undecided:
@@ -403,6 +413,7 @@ class ClusterClient:
                     raise ClusterError("connection-lost", message, retryable=True) from problem
                 # The service may be restarting, so back off before the retry.
                 time.sleep(0.2 * attempt)
+        raise AssertionError("the last attempt returns or raises")
 
     def change_many(self, changes: Iterable[Sequence[Any]], *, request: str | None = None, **kwargs: Any) -> None:
         """Make several changes atomically in one log entry. Each is ``(object, method, argument, ...)``.

@@ -11,6 +11,7 @@ from clussvc.api.roles import Role
 if TYPE_CHECKING:
     from clussvc.api.results.health import GroupDependencies, GroupLocation, GroupReport
     from clussvc.api.results.objects import GroupRow, Placement, PropertyRow, RebalancePlan, RestartStepRow
+    from clussvc.api.results.operations import OperationRow
 
 OBJECT: Final = ApiObject("Group")
 
@@ -154,3 +155,10 @@ def set_private(
     expected_absent: list[str] | None = None,
 ) -> None:
     """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
+
+
+@OBJECT.operation(Role.OPERATOR, "rolling_restart")
+def rolling_restart(name: str, step_limit_s: float | None = 300) -> OperationRow:
+    """Restart the instances of a parallel group one at a time, or any other group at once. The operation fails if one
+    of its waits takes longer than ``step_limit_s``.
+    """

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
         PropertyRow,
         StuckGroup,
     )
+    from clussvc.api.results.operations import OperationRow
 
 OBJECT: Final = ApiObject("Node")
 
@@ -143,3 +144,8 @@ def clear_quarantine(name: str) -> None:
 @OBJECT.change(Role.ADMINISTRATOR)
 def evict(name: str) -> None:
     """Evict a node that is down. The coordinator removes its vote first."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, "service_restart")
+def restart_service(name: str) -> OperationRow:
+    """Restart the node's service in place, while its resources keep running. Leases are longer while that lasts."""

@@ -38,6 +38,7 @@ MODULES: Final = {
     "PostgreSQL": "postgresql",
     "Mirror": "mirror",
     "FileServer": "file_server",
+    "Operation": "operation",
 }
 """The module of each object."""
 
@@ -96,6 +97,15 @@ class Change(NamedTuple):
         return self._replace(kwargs={**self.kwargs, name: value})
 
 
+class Start(NamedTuple):
+    """A request that starts an operation (:mod:`clussvc.operations`). Its result is the operation's row."""
+
+    object: str
+    method: str
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+
+
 class Declaration:
     """What is known about one kind of request."""
 
@@ -121,9 +131,14 @@ class Declaration:
         code = self.function.__code__
         return code.co_varnames[: code.co_argcount]
 
+    @property
+    def defaults(self) -> Plain:
+        """The default of each optional argument."""
+        return dict(zip(reversed(self.parameters), reversed(self.function.__defaults__ or ()), strict=False))
+
     def without_defaults(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> tuple[tuple[Any, ...], Plain]:
         """Leave out the last arguments if they have their defaults. A node of an earlier release may lack them."""
-        defaults = dict(zip(reversed(self.parameters), reversed(self.function.__defaults__ or ()), strict=False))
+        defaults = self.defaults
 
         def is_default(name: str, value: object) -> bool:
             return name in defaults and defaults[name] == value
@@ -151,18 +166,34 @@ class ChangeType(Declaration, Generic[P]):
         return Change(self.object, self.method, args, kwargs)
 
 
+class StartType(Declaration, Generic[P]):
+    """The declaration of a request that starts an operation."""
+
+    def __init__(
+        self, object_: str, function: Callable[..., Any], role: Role, module: str, secret: tuple[str, ...]
+    ) -> None:
+        super().__init__(object_, function, role)
+        self.module = module
+        """The module of :mod:`clussvc.operations.kinds` that has the plan and the steps."""
+        self.secret = secret
+        """The arguments that are or may contain secrets."""
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Start:
+        return Start(self.object, self.method, args, kwargs)
+
+
 DECLARED: Final[dict[str, dict[str, Declaration]]] = {}
 """The declarations of the modules that have been imported, by object and method."""
 
 
-def declaration_of(request: Query[Any] | Change) -> Declaration:
+def declaration_of(request: Query[Any] | Change | Start) -> Declaration:
     """Return the declaration of a request."""
     importlib.import_module(f"{__package__}.{MODULES[request.object]}")
     return DECLARED[request.object][request.method]
 
 
 class ApiObject:
-    """A Pyro5 object, whose methods are declared with :meth:`query` and :meth:`change`."""
+    """A Pyro5 object, whose methods are declared with :meth:`query`, :meth:`change` and :meth:`operation`."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -181,6 +212,12 @@ class ApiObject:
 def encoded(value: R) -> Encoded[R]:
     """Convert a dataclass for a result."""
     return cast("Encoded[R]", plain(value))
+
+    def operation(
+        self, role: Role, module: str, *, secret: tuple[str, ...] = ()
+    ) -> Callable[[Callable[P, object]], StartType[P]]:
+        """Declare the start of an operation. It takes a request id like a change, and only JSON types as arguments."""
+        return lambda function: StartType(self.name, function, role, module, secret)
 
 
 def plain(value: Any) -> Any:

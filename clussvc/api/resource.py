@@ -10,6 +10,7 @@ from clussvc.api.roles import Role
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import CheckpointRow, PropertyRow, ResourceRow
+    from clussvc.api.results.operations import OperationRow
 
 OBJECT: Final = ApiObject("Resource")
 
@@ -169,3 +170,8 @@ def set_private(
     """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match. An online
     resource may reload them; otherwise they take effect at its next start.
     """
+
+
+@OBJECT.operation(Role.OPERATOR, "rolling_restart")
+def rolling_restart(name: str, step_limit_s: float | None = 300) -> OperationRow:
+    """Like ``Group.rolling_restart``, for one resource and its dependents."""

@@ -125,6 +125,9 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ReportOverlaps": 15,
     "ReportSecondCopies": 15,
     "ReportStops": 15,
+    "StartOperation": 15,
+    "SaveOperation": 15,
+    "CancelOperation": 15,
 }
 """The format version that introduced each later update, by tag."""
 
@@ -142,7 +145,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("level", "types", "checkpoints", "holds", "holds_left", "certificates", "key_exchanges", "changes"),
         *("longest_lease_ms", "witness_timing_changes", "lease_because"),
         "tenures",
-        *("deleted", "kills"),
+        *("deleted", "kills", "operations"),
         "witness_credential",
         "api_tokens",
         "outage_reported_ms",

@@ -13,6 +13,7 @@ from clussvc.health import (
     link_problems,
     load_balancing,
     node_problems,
+    operation_problems,
     replication,
 )
 from clussvc.health.model import Problem, Situation, Source
@@ -36,6 +37,7 @@ SOURCES: Final[tuple[Source, ...]] = (
     group_problems.warning_problems,
     group_problems.restart_problems,
     group_problems.readiness_problems,
+    operation_problems.operation_problems,
     node_problems.deletion_problems,
     node_problems.maintenance_problems,
 )

@@ -17,6 +17,7 @@ from clussvc.health.constraint_report import capacity_rows
 from clussvc.health.model import RESTART_PENDING, Health
 from clussvc.health.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space
+from clussvc.model.operations import running
 from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.states import ResourceState
 
@@ -48,6 +49,7 @@ def health_gauges(found: Assessment) -> Iterator[Gauge]:
         [(group.name, group.name in pending) for group in found.groups],
     )
     yield from _constraint_gauges(found)
+    yield "operations_running", "Number of running operations.", "", [(len(running(found.config.operations)),)]
     counts = Counter(each.health for each in found.problems)
     yield "problems", "Number of problems.", "health", [(e.value, counts[e]) for e in Health if e is not Health.OK]
     labels = Counter((e.code, e.health.value, e.kind, e.object, e.group, e.node) for e in found.problems[:PROBLEMS_MAX])

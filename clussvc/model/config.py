@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX, PropertyValue
+from clussvc.model.operations import Operation
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
@@ -639,6 +640,8 @@ class Config:
     """The deleted resources that are still stopping."""
     kills: tuple[Kill, ...] = ()
     """The latest kills during planned stops."""
+    operations: tuple[Operation, ...] = ()
+    """The running and the latest finished operations, in the order of their numbers."""
     tenures: int = 0
     """The highest ``Group.tenure`` so far, from functional level 2 on. No number is used twice."""
     outage_reported_ms: int = 0

@@ -161,3 +161,8 @@ class LiveView:
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     note: str = ""
     """A sentence on why the node is not a member; empty if it is."""
+
+    @property
+    def coordinates(self) -> bool:
+        """Whether this node is the coordinator and holds quorum."""
+        return self.holds_quorum and self.coordinator == self.node

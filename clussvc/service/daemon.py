@@ -123,6 +123,7 @@ from clussvc.service.workers.fence_recorder import FenceRecorder
 from clussvc.service.workers.fencing import FencingManager, with_suspects
 from clussvc.service.workers.health_probe import HealthProber, others_can_write
 from clussvc.service.workers.notifications import Notifier
+from clussvc.service.workers.operations import OperationWorker
 from clussvc.service.workers.sampler import node_sampler
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
 from clussvc.service.workers.witness import WitnessManager
@@ -525,6 +526,7 @@ class ClusterService(Runtime):
         )
         redact_with(lambda: self.secrets.redactor)
         self._audit = AuditTrail(self._backend, self._clock, record_to_log)
+        self._operations = OperationWorker(self._backend)
 
     def _attach_backend(self) -> None:
         self._backend.attach(
@@ -580,6 +582,7 @@ class ClusterService(Runtime):
         if config is not None:
             self._metrics.on_config(config)
             self._connections.update_config(config)
+            self._operations.update_config(config)
             self._console.update_config(config)
             self._console.sessions.on_config(config)
         if config is not None and NodeId(self._node_config.node_id) in config.evicted:
@@ -640,6 +643,7 @@ class ClusterService(Runtime):
     def _close(self) -> None:
         self._data_dir_watch.stop()
         self._sampler.stop()
+        self._operations.stop()
         self._admin.stop()
         self._metrics.stop()
         self._console.stop()
@@ -865,6 +869,7 @@ class ClusterService(Runtime):
         update = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
         self._console.sessions.on_config(event.config, update)
         self._audit.update_config(event.config)
+        self._operations.update_config(event.config)
         if isinstance(update, AddJoinToken) and self._view.phase is NodePhase.MEMBER:
             self._join_handler.track_token(update)
         if NodeId(self._node_config.node_id) in event.config.evicted:

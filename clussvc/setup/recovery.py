@@ -110,8 +110,8 @@ def without_stale_state(config: Config) -> Config:
 
 
 def _quiesced(config: Config) -> Config:
-    """Keep everything offline until the data has been checked, void old tokens, and mark checkpoints as not present on
-    any node.
+    """Keep everything offline until the data has been checked, void old tokens, abandon running operations, and mark
+    checkpoints as not present on any node.
     """
     return replace(
         config,
@@ -122,4 +122,8 @@ def _quiesced(config: Config) -> Config:
         holds={},
         holds_left={},
         deleted={},
+        operations=tuple(
+            operation if operation.ended else operation.abandoned("the cluster was recovered from a backup", 0)
+            for operation in config.operations
+        ),
     )

@@ -3,7 +3,8 @@
 ``FakeAccess`` implements the service's port. It does the work of the coordinator and the owners immediately, with real
 updates: released groups go to the first preferred owner that can take them, moves are carried out, and wanted resources
 come online. ``hold`` suspends all that, ``failing`` names resources that fail instead of coming online, and with
-``quorum`` False the node refuses changes like one without quorum.
+``quorum`` False the node refuses changes like one without quorum. An operation runs to its end within the request that
+starts it, unless ``runs_operations`` is False.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ from clussvc.global_update.updates import (
     ResourceStatus,
     SetSyncSet,
     SetVoter,
+    StartOperation,
     Update,
 )
 from clussvc.groups.planning.planner import plan
@@ -50,6 +52,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.operations import running
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.reports import Report
@@ -62,6 +65,7 @@ from clussvc.model.view import LiveView, PeerView
 from clussvc.resources.types.catalogue import TypeCatalogue, access_openings, built_in_declarations
 from clussvc.resources.types.config_check import run_check
 from clussvc.service.known_secrets import KnownSecrets
+from clussvc.service.workers.operations import run_operation
 
 START_MS = 1_767_225_600_000
 """2026-01-01 00:00:00 UTC. Each log entry is one second later than the previous one."""
@@ -132,6 +136,10 @@ class FakeAccess:
         """Renews an administrator's certificate."""
         self.unknown_outcomes = 0
         """This many of the next changes are made but answered with ``outcome-unknown``."""
+        self.runs_operations = True
+        """If False, a started operation waits for ``run_operations``."""
+        self.restarts = dict.fromkeys(NODES, 0)
+        """How often the service of each node has restarted in place."""
         self._found(name)
 
     # --- the ClusterAccess port ---------------------------------------------------------------------------------------
@@ -174,6 +182,8 @@ class FakeAccess:
             "shortcomings": [],
             "mute_devices": {},
         }
+        if question.get("topic") == "restart":
+            well = self._restart(*nodes, question["process"])
         if question.get("topic") == "nlb":
             well = {"status": {"findings": []}}
         if question.get("topic") == "log":
@@ -183,6 +193,14 @@ class FakeAccess:
             for node in self.config().nodes.values()
             if not nodes or node.name in nodes
         }
+
+    def _restart(self, name, process):
+        """Reply as the current process, which then restarts at once if it was asked to."""
+        current = f"process-{self.restarts.setdefault(name, 0)}"
+        if process == current and not self.hold:
+            self.restarts[name] += 1
+        incarnation = self.config().node_named(name).incarnation
+        return {"process": current, "never": "", "waits": "", "incarnation": incarnation, "certain": True}
 
     def redactor(self) -> Redactor:
         self._secrets.update_config(self.config())
@@ -241,6 +259,17 @@ class FakeAccess:
     def execute(
         self, update: Update, *, request: RequestId | None = None, timeout_ms: int = 10_000, author: Author = NOBODY
     ) -> Report | None:
+        refusal = self._execute(update, request, author)
+        if isinstance(update, StartOperation) and self.runs_operations:
+            self.run_operations()
+        return refusal
+
+    def run_operations(self) -> None:
+        """Run all unfinished operations in this thread, as a new coordinator would."""
+        for operation in running(self.config().operations):
+            run_operation(self, operation)
+
+    def _execute(self, update: Update, request: RequestId | None, author: Author) -> Report | None:
         with self._lock:
             self.executed.append((update, request))
             if not self.quorum:

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from clussvc import api
-from clussvc.api.requests import ChangeType
+from clussvc.api.requests import QueryType
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/api.md"
 HEAD = "## All methods\n"
@@ -33,7 +33,7 @@ def page() -> str:
         for declared in declarations:
             parameters = inspect.signature(declared.function).parameters.values()
             arguments = ", ".join(each.name if each.default is each.empty else f"[{each.name}]" for each in parameters)
-            how = "change" if isinstance(declared, ChangeType) else "call"
+            how = "call" if isinstance(declared, QueryType) else "change"
             signature = f"{declared.method}({arguments})"
             parts.append(f"- **`{signature}`** ({how}, {declared.role.word}). {description(declared.function)}\n")
     return "".join(parts)

@@ -36,6 +36,7 @@ import structlog
 from clussvc import api
 from clussvc.admin.checks.change_effects import mismatch_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
+from clussvc.admin.checks.locks import lock_notes
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.probes import start_refusal
 from clussvc.admin.checks.switchovers import switchover_notes
@@ -49,7 +50,7 @@ from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.views import dto
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.views.stored_output import without_printed_secrets
-from clussvc.api.requests import ChangeType, Declaration, Plain, QueryType
+from clussvc.api.requests import ChangeType, Declaration, Plain, QueryType, StartType
 from clussvc.api.signatures import argument_types
 from clussvc.codec import from_plain, to_plain
 from clussvc.global_update import updates
@@ -124,13 +125,18 @@ def makes(
     return _exposed(declared)
 
 
+def starts(declared: StartType[Any]) -> Callable[[Callable[[Handler, RequestId, Plain], object]], Exposed]:
+    """Expose a function as the handler of an operation's start. It gets the request id and the arguments."""
+    return _exposed(declared)
+
+
 def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
-    changes = isinstance(declared, ChangeType)
+    is_start = isinstance(declared, StartType)
+    changes = is_start or isinstance(declared, ChangeType)
 
     def decorate(method: Callable[..., Any]) -> Exposed:
-        assert (method.__name__, method.__defaults__) == (declared.method, declared.function.__defaults__), (
-            declared.name
-        )
+        signature = (method.__name__, method.__defaults__)
+        assert is_start or signature == (declared.method, declared.function.__defaults__), declared.name
 
         @functools.wraps(method)
         def call(self: Handler, *args: Any, **kwargs: Any) -> Plain:
@@ -164,9 +170,11 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
                     if not args:
                         raise Refused(reports.bad_argument("The first argument of a change must be a request id."))
                     request, args = self.request_id(args[0]), args[1:]
-                arguments = _checked(declared, args, kwargs)
+                arguments = checked_arguments(declared, args, kwargs)
                 if request is not None:
                     request = self.bound_request_id(request, declared.name, arguments)
+                    if is_start:
+                        return {"ok": method(self, request, arguments), "notes": []}
                     if request in self.config.recent:
                         return self.answer(recent_refusal(self.config, request))
                 result = method(self, **arguments)
@@ -216,7 +224,7 @@ def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Pl
 _signature_of = functools.cache(inspect.signature)
 
 
-def _checked(declared: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, Any]:
+def checked_arguments(declared: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, Any]:
     """Return the arguments by name, each converted to the type that the method declares."""
     try:
         bound = _signature_of(declared.function).bind(*args, **kwargs)
@@ -390,6 +398,7 @@ class Handler:
         if refusal is None and not self.in_batch:
             refusal = start_refusal(self.access, proposed, self.notes)
             self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
+            self.notes += lock_notes(self.config, proposed)
             self.notes += switchover_notes(self.config, proposed)
             self.notes += indirect_stop_notes(self.config, proposed, time.time_ns() // 1_000_000)
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from clussvc import api
 from clussvc.admin.handlers.base import Handler
 from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.configuration import ConfigurationHandler
@@ -19,10 +20,12 @@ from clussvc.admin.handlers.mirror import MirrorHandler
 from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
+from clussvc.admin.handlers.operation import OperationHandler, start_method
 from clussvc.admin.handlers.postgresql import PostgreSQLHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.roles import Caller
+from clussvc.api.requests import StartType
 from clussvc.ports import ClusterAccess
 
 HANDLERS: Final[Mapping[str, type[Handler]]] = {
@@ -44,8 +47,13 @@ HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "PostgreSQL": PostgreSQLHandler,
     "Mirror": MirrorHandler,
     "FileServer": FileServerHandler,
+    "Operation": OperationHandler,
 }
 """The handler classes, by Pyro5 object name."""
+
+for _declared in api.declarations():
+    if isinstance(_declared, StartType):
+        setattr(HANDLERS[_declared.object], _declared.method, start_method(_declared))
 
 
 def make_handlers(access: ClusterAccess, caller: Caller) -> dict[str, Handler]:

@@ -20,6 +20,8 @@ _VERBS: Final = {
     "drain_avoiding": "drain",
     "enable": "enable",
     "disable": "disable",
+    "rolling_restart": "restart",
+    "restart_service": "restart the service of",
     "force_leader": "promote",
     "set_properties": "set properties of",
     "set_private": "set private properties of",

@@ -19,6 +19,7 @@ from clussvc.global_update.apply import (
     members,
     nodes,
     notices,
+    operations,
     outages,
     ownership,
     relations,
@@ -41,6 +42,7 @@ from clussvc.global_update.updates import (
     AllowStart,
     AssignGroup,
     CancelFencing,
+    CancelOperation,
     ClearFailures,
     ClearQuarantine,
     CloseWitness,
@@ -107,6 +109,7 @@ from clussvc.global_update.updates import (
     RevokeCertificate,
     RotateKeys,
     SaveCheckpoint,
+    SaveOperation,
     SetAllOwners,
     SetAlternatives,
     SetCheckpoints,
@@ -129,6 +132,7 @@ from clussvc.global_update.updates import (
     SetVoter,
     SetWitness,
     SetWitnessCredential,
+    StartOperation,
     StopNode,
     Update,
 )
@@ -220,6 +224,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     ReportUnready: resource_types.report_unready,
     SetCheckpoints: checkpoints.set_checkpoints,
     SaveCheckpoint: checkpoints.save_checkpoint,
+    CancelOperation: operations.cancel_operation,
 }
 
 TIMED_HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any, int], Result]]] = {
@@ -234,6 +239,8 @@ TIMED_HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any, int], Result]]] 
     NodeFenced: nodes.node_fenced,
     ConfirmNodeDown: nodes.confirm_node_down,
     AddJoinToken: cluster.add_join_token,
+    StartOperation: operations.start_operation,
+    SaveOperation: operations.save_operation,
 }
 """Handlers that also receive the proposer's wall-clock time of the proposal."""
 

@@ -75,6 +75,7 @@ from clussvc.global_update.updates.notices import (
     ResourcesStable,
     SetResourceWarning,
 )
+from clussvc.global_update.updates.operations import CancelOperation, SaveOperation, StartOperation
 from clussvc.global_update.updates.ownership import (
     AllowStart,
     AssignGroup,
@@ -141,6 +142,7 @@ __all__ = [
     "AssignGroup",
     "Batch",
     "CancelFencing",
+    "CancelOperation",
     "ClearFailures",
     "ClearQuarantine",
     "CloseWitness",
@@ -214,6 +216,7 @@ __all__ = [
     "RevokeCertificate",
     "RotateKeys",
     "SaveCheckpoint",
+    "SaveOperation",
     "SetAllOwners",
     "SetAlternatives",
     "SetCheckpoints",
@@ -236,6 +239,7 @@ __all__ = [
     "SetVoter",
     "SetWitness",
     "SetWitnessCredential",
+    "StartOperation",
     "StopNode",
     "Update",
 ]
@@ -349,6 +353,9 @@ Update = (
     | ReportSuspensions
     | ReportOverlaps
     | ReportStartTime
+    | StartOperation
+    | SaveOperation
+    | CancelOperation
     | Batch
 )
 

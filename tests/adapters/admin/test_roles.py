@@ -85,6 +85,9 @@ def test_operators_move_and_pause_but_do_not_configure() -> None:
         ("Group", "online"),
         ("Group", "offline"),
         ("Group", "restart"),
+        ("Group", "rolling_restart"),
+        ("Resource", "rolling_restart"),
+        ("Operation", "cancel"),  # It also needs the role of the operation.
         ("Group", "clear_failures"),
         ("Resource", "online"),
         ("Resource", "offline"),

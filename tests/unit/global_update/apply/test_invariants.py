@@ -25,6 +25,7 @@ from clussvc.global_update.updates import (
     AssignGroup,
     Batch,
     CancelFencing,
+    CancelOperation,
     ClearFailures,
     ClearQuarantine,
     CloseWitness,
@@ -97,6 +98,7 @@ from clussvc.global_update.updates import (
     RevokeCertificate,
     RotateKeys,
     SaveCheckpoint,
+    SaveOperation,
     SetAllOwners,
     SetAlternatives,
     SetCheckpoints,
@@ -119,12 +121,14 @@ from clussvc.global_update.updates import (
     SetVoter,
     SetWitness,
     SetWitnessCredential,
+    StartOperation,
     StopNode,
     Update,
 )
 from clussvc.model.config import PING_TARGETS, Config, Interface
 from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.operations import Lock, Operation, Progress
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
@@ -258,6 +262,14 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(ReportNodeFault, node=NODES, because=TEXTS),
     st.builds(ResourcesStable, changes=st.dictionaries(RESOURCES, SMALL, max_size=2)),
     st.builds(SetResourceWarning, resource=RESOURCES, node=NODES, key=st.sampled_from(["", "lag"]), text=TEXTS),
+    st.builds(
+        StartOperation,
+        operation=st.builds(
+            Operation, kind=TEXTS, description=TEXTS, locks=st.tuples(st.builds(Lock, st.just("group"), NAMES))
+        ),
+    ),
+    st.builds(SaveOperation, number=SMALL, version=SMALL, progress=st.builds(Progress, ended=st.booleans())),
+    st.builds(CancelOperation, number=SMALL, who=NAMES),
     st.builds(ReportStops, node=NODES, killed=st.dictionaries(RESOURCES, TEXTS), gone=st.tuples(RESOURCES)),
     st.builds(ReportResourceEvent, resource=RESOURCES, node=NODES, text=TEXTS, error=st.booleans()),
     st.builds(ReportReloadFailure, resource=RESOURCES, node=NODES, reason=TEXTS, rejected=PRIVATE, last_good=PRIVATE),

@@ -1,0 +1,128 @@
+"""The API object Operation, and the one handler of all requests that start an operation.
+
+The engine is imported on first use, so that an idle node does not load it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from clussvc import api
+from clussvc.admin.handlers.base import Exposed, Handler, Refused, answers, checked_arguments, makes, starts
+from clussvc.admin.roles import Role
+from clussvc.admin.wire import POLL_WAIT_MS_MAX
+from clussvc.api.requests import Plain, Start, StartType, plain
+from clussvc.global_update.apply.operations import operation_not_found
+from clussvc.global_update.updates import CancelOperation, StartOperation, Update
+from clussvc.model.ids import RequestId
+from clussvc.model.operations import OPERATIONS_LEVEL, Operation, find_operation
+from clussvc.model.reports import Report, bad_argument, needs_level
+from clussvc.operations.rows import operation_row
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview, OperationRow
+
+
+class OperationHandler(Handler):
+    """Running and finished operations."""
+
+    @answers(api.operation.list)
+    def list(self) -> Sequence[OperationRow]:
+        return [operation_row(operation) for operation in self.config.operations]
+
+    @answers(api.operation.show)
+    def show(self, number: int) -> OperationRow:
+        return operation_row(self._operation(number))
+
+    @answers(api.operation.wait)
+    def wait(self, number: int, wait_ms: int = 0, version: int | None = None) -> OperationRow:
+        if wait_ms < 0:
+            raise Refused(bad_argument("Give a wait of 0 ms or more."))
+        until_s = time.monotonic() + min(wait_ms, POLL_WAIT_MS_MAX) / 1_000
+        while True:
+            # Read the index first, so that an entry applied in the meantime ends the wait below.
+            index = self.access.view().index
+            operation = self._operation(number)
+            has_news = operation.ended or (version is not None and operation.version > version)
+            left_ms = int((until_s - time.monotonic()) * 1_000)
+            if has_news or left_ms <= 0 or not self.access.wait_for_index(index + 1, left_ms):
+                return operation_row(operation)
+
+    @answers(api.operation.preview)
+    def preview(self, start: Start) -> OperationPreview:
+        from clussvc.admin.operations.in_service import HandlerConnection
+        from clussvc.operations import planning
+        from clussvc.operations.cluster import Failed
+
+        declared = api.find(start.object, start.method)
+        if not isinstance(declared, StartType):
+            raise Refused(bad_argument(f"{start.object[:40]}.{start.method[:40]} does not start an operation."))
+        arguments = plain(checked_arguments(declared, start.args, start.kwargs))
+        connection = HandlerConnection(self.access, self.caller, self.kinds)
+        try:
+            return planning.preview(connection, declared, arguments, connection.require_free)
+        except Failed as failed:
+            raise Refused(failed.report) from None
+
+    @makes(api.operation.cancel)
+    def cancel(self, number: int) -> Update:
+        object_, _, method = self._operation(number).kind.partition(".")
+        declared = api.find(object_, method)
+        self.require(declared.role if declared else Role.ADMINISTRATOR)
+        return CancelOperation(number=number, who=self.author.who)
+
+    def _operation(self, number: int) -> Operation:
+        operations = self.access.config().operations
+        if number > max((operation.number for operation in operations), default=0) and self._can_catch_up():
+            self.catch_up()  # It may have just been started through another node.
+        operation = find_operation(self.access.config().operations, number)
+        if operation is None:
+            raise Refused(operation_not_found(number))
+        return operation
+
+    def _can_catch_up(self) -> bool:
+        return not self.in_batch and self.access.view().holds_quorum
+
+
+def start_method(declared: StartType[Any]) -> Exposed:
+    """Return the exposed method for a request that starts an operation."""
+
+    def start(handler: Handler, request: RequestId, arguments: Plain) -> OperationRow:
+        # A plan must not rest on a stale configuration, and a repeated request must find its operation.
+        handler.catch_up()
+        refusal = None
+        if _started_by(handler, request) is None and request not in handler.config.recent:
+            refusal = _start(handler, declared, request, plain(arguments))
+        operation = _started_by(handler, request)
+        if operation is not None:
+            return operation_row(operation)
+        forgotten = Report(code="operation-not-found", status=1168, message="The operation has ended long ago.")
+        raise Refused(refusal or handler.config.recent.get(request) or forgotten)
+
+    return starts(declared)(start)
+
+
+def _started_by(handler: Handler, request: RequestId) -> Operation | None:
+    return next((operation for operation in handler.config.operations if operation.request == request), None)
+
+
+def _start(handler: Handler, declared: StartType[Any], request: RequestId, arguments: Plain) -> Report | None:
+    from clussvc.admin.operations.in_service import HandlerConnection
+    from clussvc.operations import planning
+    from clussvc.operations.arguments import redactor_of
+    from clussvc.operations.cluster import Failed
+
+    if handler.config.level < OPERATIONS_LEVEL:
+        return needs_level(OPERATIONS_LEVEL, handler.config.level)
+    connection = HandlerConnection(handler.access, handler.caller, handler.kinds)
+    try:
+        operation = planning.new_operation(connection, declared, arguments, connection.require_free)
+    except Failed as failed:
+        return failed.report
+    assert handler.caller.role is not None
+    author = replace(handler.author, why=redactor_of(declared, arguments).by_value(handler.reason))
+    operation = replace(operation, request=request, author=author, role=handler.caller.role.word)
+    return handler.access.execute(StartOperation(operation=operation), request=request, author=author)

@@ -1,0 +1,107 @@
+"""Operations for commands and programs, at any functional level.
+
+Every function raises CommandRefused or ClusterError, as the client does. An operation that has started and failed
+raises nothing: its row has the ``error``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import time
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from clussvc import api
+from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.admin.operations.in_client import RECONNECT_S, ClientConnection, ClientDriver
+from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
+from clussvc.model.operations import OPERATIONS_LEVEL
+from clussvc.operations import planning
+from clussvc.operations.cluster import Cluster, Failed
+from clussvc.operations.rows import operation_row
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview, OperationRow
+
+POLL_S: Final = 5.0
+"""The length of one long poll."""
+PAUSE_S: Final = 0.05
+
+
+def perform(
+    client: ClusterClient,
+    start: Start,
+    *,
+    reason: str = "",
+    request_id: str | None = None,
+    limit_s: float | None = None,
+    show: Callable[[str], None] = lambda _: None,
+    started: Callable[[OperationRow], None] = lambda _: None,
+) -> OperationRow:
+    """Start an operation, pass its progress sentences to ``show``, and return it when it ends or after ``limit_s``.
+
+    ``started`` is called once the service has the operation. It then continues whatever happens to this process. Below
+    functional level 3, this process runs the steps instead, and returns only at their end.
+    """
+    version = client.send(api.cluster.version())
+    if version.get("level", 0) >= OPERATIONS_LEVEL:
+        row = client.send(start, request_id=request_id, reason=reason)
+        started(row)
+        return follow(client, row, limit_s=limit_s, show=show)
+    with as_refusal():
+        operation = planning.new_operation(ClientConnection(client), *_parts(start), lambda _: None)
+    reason = (reason or operation.description) if "level" in version else ""
+    return operation_row(ClientDriver(client, operation, reason, show).run())
+
+
+def preview(client: ClusterClient, start: Start) -> OperationPreview:
+    """Return what an operation would do, with its risks. It is refused if its start would be."""
+    if client.send(api.cluster.version()).get("level", 0) >= OPERATIONS_LEVEL:
+        return client.send(api.operation.preview(start))
+    with as_refusal():
+        return planning.preview(ClientConnection(client), *_parts(start), lambda _: None)
+
+
+def follow(
+    client: ClusterClient, row: OperationRow, *, limit_s: float | None = None, show: Callable[[str], None]
+) -> OperationRow:
+    """Show the progress of an operation until it ends or ``limit_s`` has passed. A lost connection is opened again."""
+    until_s = math.inf if limit_s is None else time.monotonic() + limit_s
+    connection = ClientConnection(client, RECONNECT_S if limit_s is None else min(limit_s, RECONNECT_S))
+    notes, shown = [*client.notes], 0
+    while True:
+        unseen = row["line_count"] - shown
+        for line in row["lines"][-unseen:] if unseen > 0 else ():
+            show(line)
+        shown = row["line_count"]
+        left_s = until_s - time.monotonic()
+        if row["ended"] or left_s <= 0:
+            client.notes[:] = notes  # The new ones describe moments that have passed.
+            return row
+        with as_refusal():
+            latest = connection.call(api.operation.wait(row["number"], int(min(left_s, POLL_S) * 1000), row["version"]))
+        if latest["version"] <= row["version"]:
+            time.sleep(PAUSE_S)  # A service that is shutting down answers at once.
+        # Another node may lag behind the one that answered before.
+        row = latest if latest["version"] >= row["version"] else row
+
+
+def cluster_of(client: ClusterClient) -> Cluster:
+    """Return the port for :mod:`clussvc.operations.waits`. Use it inside :func:`as_refusal`."""
+    return Cluster(ClientConnection(client))
+
+
+@contextlib.contextmanager
+def as_refusal() -> Iterator[None]:
+    """Raise the failure of a plan or a wait as CommandRefused."""
+    try:
+        yield
+    except Failed as failed:
+        raise CommandRefused(failed.report) from failed
+
+
+def _parts(start: Start) -> tuple[StartType[Any], Plain]:
+    declared = cast("StartType[Any]", declaration_of(start))
+    given = dict(zip(declared.parameters, start.args, strict=False)) | start.kwargs
+    return declared, plain(declared.defaults | given)

@@ -1,0 +1,146 @@
+"""Plans and runs operations in the service, with in-process handlers."""
+
+from __future__ import annotations
+
+import logging
+import os
+import time
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, cast
+
+from clussvc.admin import chunking
+from clussvc.admin.roles import Caller, find_role
+from clussvc.api.requests import Change, Query, R, plain
+from clussvc.global_update.apply.operations import lock_refusal
+from clussvc.global_update.updates import Batch, SaveOperation, SetLevel, Update
+from clussvc.model.ids import RequestId
+from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Progress, find_operation
+from clussvc.model.records import NOBODY, Author
+from clussvc.model.reports import Report, bad_argument
+from clussvc.operations.cluster import Cancelled, Failed, Interrupted
+from clussvc.operations.runner import run_to_end
+from clussvc.ports import ClusterAccess
+
+if TYPE_CHECKING:
+    from clussvc.admin.handlers.base import Handler
+
+log = logging.getLogger(__name__)
+
+_UNDECIDED = (SUPERSEDED, "no-quorum", "outcome-unknown")
+"""Refusals that say nothing about the change itself. The step is run again, by whoever claims the operation next."""
+
+
+class HandlerConnection:
+    """Sends requests to handlers in this process, with the caller's name and role."""
+
+    def __init__(self, access: ClusterAccess, caller: Caller, handlers: Mapping[str, type[Handler]]) -> None:
+        self._access, self._caller, self._handlers = access, caller, handlers
+
+    def call(self, query: Query[R]) -> R:
+        """Run a query. Raises Failed."""
+        return cast("R", self._invoke(query, query.args, query.kwargs))
+
+    def now_s(self) -> float:
+        """Return the monotonic time."""
+        return time.monotonic()
+
+    def sleep(self, seconds: float) -> None:
+        """Pause."""
+        time.sleep(seconds)
+
+    def require_free(self, lock: Lock) -> None:
+        """Raise Failed if a running operation has the lock."""
+        if refusal := lock_refusal(self._access.config(), [lock]):
+            raise Failed(refusal.status, refusal.message, refusal.code)
+
+    def _invoke(self, request: Query[Any] | Change, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
+        handler = self._handlers[request.object](self._access, self._caller, self._handlers)
+        method = getattr(handler, request.method)
+        answer = method(*plain(args), **plain(kwargs))
+        answer = chunking.completed(lambda args, kwargs: method(*args, **kwargs), answer)
+        if "report" in answer:
+            report = answer["report"]
+            raise Failed(report["status"], report["message"], report["code"])
+        return answer["ok"]
+
+
+class ServiceDriver(HandlerConnection):
+    """Runs one operation for as long as this node is the coordinator and holds the record's current version."""
+
+    def __init__(self, access: ClusterAccess, operation: Operation, handlers: Mapping[str, type[Handler]]) -> None:
+        caller = Caller(who=operation.author.who, role=find_role(operation.role), address=operation.author.place)
+        super().__init__(cast("ClusterAccess", _FencedAccess(access, self)), caller, handlers)
+        self._cluster, self._operation = access, operation
+        self._next_progress: Progress | None = None
+        """The progress to save with the change that a handler is making."""
+
+    def claim(self) -> None:
+        """Raise the version, so that no earlier runner's change can take effect any more. Raises Interrupted."""
+        self.commit(self._operation.progress)
+
+    def run(self) -> None:
+        """Run the claimed operation to its end. Raises Interrupted."""
+        run_to_end(self, lambda: log.exception("operation.defect in %s", self._operation.kind))
+
+    def record(self) -> Operation:
+        """Return the current record. Raises Interrupted."""
+        if not self._operation.ended:
+            stored = find_operation(self._cluster.config().operations, self._operation.number)
+            if stored is None or stored.version != self._operation.version or not self._cluster.view().coordinates:
+                raise Interrupted
+            self._operation = stored
+        return self._operation
+
+    def commit(self, progress: Progress, change: Change | None = None) -> None:
+        """Save the progress and make the change in one log entry. Raises Failed, Cancelled or Interrupted."""
+        if change is None:
+            refusal = self._execute(progress, ())
+            if refusal is not None:
+                raise Cancelled if refusal.code == CANCELLED else Interrupted
+            return
+        reason = self._operation.author.why or f"operation {self._operation.number}"
+        self._next_progress = progress
+        try:
+            self._invoke(change, (os.urandom(12).hex(), *change.args), {**change.kwargs, "reason": reason})
+        finally:
+            self._next_progress = None
+
+    def redact(self, value: Any) -> Any:
+        """Remove the cluster's secrets from a JSON value."""
+        return self._cluster.redactor().redact_nested(value)
+
+    def execute_fenced(self, update: Update, request: RequestId | None, author: Author) -> Report | None:
+        """Execute a handler's update only if the record still has this driver's version. Raises Interrupted."""
+        updates = update.updates if isinstance(update, Batch) else (update,)
+        if any(isinstance(part, SetLevel) for part in updates):
+            return bad_argument("An operation cannot raise the functional level.")  # Only a single update is checked.
+        return self._execute(self._next_progress or self._operation.progress, updates, request, author)
+
+    def _execute(
+        self, progress: Progress, updates: tuple[Update, ...], request: RequestId | None = None, author: Author = NOBODY
+    ) -> Report | None:
+        save = SaveOperation(number=self._operation.number, version=self._operation.version, progress=progress)
+        update = Batch(updates=(save, *updates), whole=True) if updates else save
+        refusal = self._cluster.execute(update, request=request, author=author)
+        if refusal is None:
+            self._operation = self._operation.with_progress(progress, 0)
+        elif refusal.code in _UNDECIDED:
+            raise Interrupted
+        return refusal
+
+
+class _FencedAccess:
+    """Cluster access for the handlers that an operation calls."""
+
+    def __init__(self, access: ClusterAccess, driver: ServiceDriver) -> None:
+        self._access, self._driver = access, driver
+
+    def execute(
+        self, update: Update, *, request: RequestId | None = None, author: Author = NOBODY, timeout_ms: int = 0
+    ) -> Report | None:
+        """Execute the update together with a check of the operation's version."""
+        del timeout_ms
+        return self._driver.execute_fenced(update, request, author)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._access, name)

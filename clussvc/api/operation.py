@@ -1,0 +1,43 @@
+"""The API object Operation. Changes of several steps that the service runs; other objects start them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from clussvc.api.requests import ApiObject, Start
+from clussvc.api.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview, OperationRow
+
+OBJECT: Final = ApiObject("Operation")
+
+
+@OBJECT.query()
+def list() -> Sequence[OperationRow]:
+    """Return the running and the latest finished operations, oldest first."""
+
+
+@OBJECT.query()
+def show(number: int) -> OperationRow:
+    """Return one operation."""
+
+
+@OBJECT.query()
+def wait(number: int, wait_ms: int = 0, version: int | None = None) -> OperationRow:
+    """Return the operation once it has ended, or once it is newer than ``version``, or after ``wait_ms`` (at most
+    30 s).
+    """
+
+
+@OBJECT.query()
+def preview(start: Start) -> OperationPreview:
+    """Plan an operation without starting it. ``start`` is ``[object, method, arguments, keyword arguments]``."""
+
+
+@OBJECT.change(Role.OPERATOR)
+def cancel(number: int) -> None:
+    """Make a running operation roll back. For a finished one, stop reporting what it has left behind. This also needs
+    the role that starts such an operation.
+    """

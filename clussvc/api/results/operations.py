@@ -1,0 +1,54 @@
+"""Results of the object Operation, and of every request that starts an operation."""
+
+from __future__ import annotations
+
+from typing import Any, Literal, TypedDict
+
+
+class OperationError(TypedDict):
+    """Why an operation did not succeed."""
+
+    code: str
+    status: int
+    message: str
+
+
+class OperationRow(TypedDict):
+    """One operation. ``number`` is 0 if the client ran it, below functional level 3."""
+
+    number: int
+    kind: str
+    description: str
+    arguments: dict[str, Any]
+    author: str
+    role: str
+    reason: str
+    locks: list[str]
+    status: Literal["running", "rolling-back", "succeeded", "cancelled", "rolled-back", "failed"]
+    ended: bool
+    steps: list[str]
+    steps_done: int
+    progress: str
+    lines: list[str]
+    line_count: int
+    can_cancel: bool
+    cancelled_by: str
+    started_ms: int
+    ended_ms: int
+    version: int
+    result: dict[str, Any]
+    error: OperationError | None
+    left_behind: str
+
+
+class OperationPreview(TypedDict):
+    """What an operation would do. ``changes`` can be passed to ``Configuration.suppose``."""
+
+    description: str
+    steps: list[str]
+    locks: list[str]
+    risks: list[str]
+    warnings: list[str]
+    notes: list[str]
+    changes: list[list[Any]]
+    details: dict[str, Any]

@@ -1,0 +1,118 @@
+"""Handlers that start, advance and cancel operations (:mod:`clussvc.model.operations`)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from clussvc.global_update.result import Accepted, Result, event_records
+from clussvc.global_update.updates import CancelOperation, SaveOperation, StartOperation
+from clussvc.model.config import Config
+from clussvc.model.operations import (
+    CANCELLED,
+    FINISHED_KEPT,
+    RUNNING_MAX,
+    SUPERSEDED,
+    Lock,
+    Operation,
+    Status,
+    describe_holder,
+    find_holder,
+    find_operation,
+    running,
+)
+from clussvc.model.records import Record
+from clussvc.model.reports import Report, Severity
+
+_INVALID_STATE = 5023
+_BUSY = 170
+
+
+def start_operation(config: Config, update: StartOperation, at_ms: int) -> Result:
+    """Record the operation unless its locks are taken, and forget the oldest finished ones."""
+    if refusal := lock_refusal(config, update.operation.locks):
+        return refusal
+    if len(running(config.operations)) >= RUNNING_MAX:
+        message = f"{RUNNING_MAX} operations are running, which is the limit. Wait until one of them has ended."
+        return Report(code="too-many-operations", status=_BUSY, message=message)
+    number = config.operations[-1].number + 1 if config.operations else 1
+    started = replace(update.operation, number=number, started_ms=at_ms)
+    finished = [operation for operation in config.operations if operation.ended]
+    finished.sort(key=lambda operation: (operation.needs_attention, operation.ended_ms))
+    forgotten = {operation.number for operation in finished[:-FINISHED_KEPT]}
+    kept = [operation for operation in config.operations if operation.number not in forgotten]
+    records = _event(config, started, "started", "has started.")
+    return Accepted(config=replace(config, operations=(*kept, started)), records=records)
+
+
+def save_operation(config: Config, update: SaveOperation, at_ms: int) -> Result:
+    """Save the progress of the one runner that holds the current version."""
+    before = find_operation(config.operations, update.number)
+    if before is None or before.ended or before.version != update.version:
+        return Report(code=SUPERSEDED, status=_INVALID_STATE, message=f"Operation {update.number} has moved on.")
+    after = before.with_progress(update.progress, at_ms)
+    if before.cancelled_by and after.remedy and not before.remedy:
+        # The cancellation was accepted first, so the point of no return must not be passed.
+        return Report(code=CANCELLED, status=_INVALID_STATE, message=f"Operation {update.number} was cancelled.")
+    return Accepted(config=_with_operation(config, after), records=_end_event(config, after) if after.ended else ())
+
+
+def cancel_operation(config: Config, update: CancelOperation) -> Result:
+    """Request the cancellation. The version stays, because the current runner carries it out."""
+    operation = find_operation(config.operations, update.number)
+    if operation is None:
+        return operation_not_found(update.number)
+    if operation.needs_attention:
+        records = _event(config, operation, "dismissed", "is no longer reported as a problem.")
+        return Accepted(config=_with_operation(config, replace(operation, dismissed=True)), records=records)
+    if operation.ended:
+        message = f"Operation {operation.number} has already ended; its status is {operation.status.value}."
+        return Report(code="operation-ended", status=_INVALID_STATE, message=message)
+    if operation.cancelled_by:
+        return Accepted(config=config)
+    if not operation.can_cancel:
+        message = (
+            f"Operation {operation.number} can no longer be cancelled: it is past its point of no return, or already "
+            "ending. Wait for it."
+        )
+        return Report(code="cannot-cancel", status=_INVALID_STATE, message=message)
+    records = _event(config, operation, "cancelling", "is being cancelled.")
+    return Accepted(config=_with_operation(config, replace(operation, cancelled_by=update.who)), records=records)
+
+
+def lock_refusal(config: Config, locks: Iterable[Lock]) -> Report | None:
+    """Refuse locks that a running operation holds."""
+    holder = find_holder(config.operations, locks)
+    if holder is None:
+        return None
+    message = f"{describe_holder(*holder)} Wait for it or cancel it. Nothing was changed."
+    return Report(code="operation-conflict", status=_BUSY, message=message)
+
+
+def operation_not_found(number: int) -> Report:
+    """No operation has that number."""
+    message = f"There is no operation {number}. Only the latest {FINISHED_KEPT} finished operations are kept."
+    return Report(code="operation-not-found", status=1168, message=message)
+
+
+def _with_operation(config: Config, changed: Operation) -> Config:
+    operations = (changed if operation.number == changed.number else operation for operation in config.operations)
+    return replace(config, operations=tuple(operations))
+
+
+def _end_event(config: Config, operation: Operation) -> tuple[Record, ...]:
+    status, progress = operation.status, operation.progress
+    verb = {Status.CANCELLED: "was cancelled", Status.ROLLED_BACK: "was rolled back"}.get(status, f"has {status.value}")
+    has_failed = status in (Status.FAILED, Status.ROLLED_BACK)
+    cause = progress.error.message if progress.error and has_failed else ""
+    text = " ".join(part for part in (f"{verb}.", cause, progress.left_behind) if part)
+    severity = Severity.ERROR if has_failed or progress.left_behind else Severity.INFORMATION
+    (record,) = _event(config, operation, status.value.replace("-", "_"), text)
+    return (replace(record, severity=severity, because=cause or "its steps have ended"),)
+
+
+def _event(config: Config, operation: Operation, name: str, text: str) -> tuple[Record, ...]:
+    objects = (lock for lock in operation.locks if lock.kind in ("node", "group"))
+    subject = next(objects, Lock("cluster", config.name))
+    message = f"Operation {operation.number} ({operation.description}) {text}"
+    return event_records(f"operation.{name}", message, kind=subject.kind, subject=subject.name)

@@ -1,0 +1,54 @@
+"""How a record stores the arguments of an operation: all of them packed, and the public ones readable."""
+
+from __future__ import annotations
+
+import json
+import zlib
+from typing import Any, Final
+
+from clussvc.api.requests import Plain, StartType
+from clussvc.model.security.redaction import Redactor
+from clussvc.model.security.secrets import MASK
+from clussvc.operations.cluster import Failed
+
+PACKED_BYTES_MAX: Final = 256 * 1024
+"""The limit after compression. The start, with the steps, must fit into one log entry of 512 KiB."""
+PUBLIC_LENGTH_MAX: Final = 1_000
+OMITTED: Final = "(too long to show)"
+
+
+def pack(arguments: Plain) -> bytes:
+    """Compress the arguments. Raises Failed if they are too large."""
+    packed = zlib.compress(json.dumps(arguments).encode())
+    require_size("arguments, compressed,", len(packed), PACKED_BYTES_MAX)
+    return packed
+
+
+def unpack(packed: bytes) -> Plain:
+    """Invert :func:`pack`."""
+    arguments: Plain = json.loads(zlib.decompress(packed))
+    return arguments
+
+
+def public(declared: StartType[Any], arguments: Plain) -> str:
+    """Return the arguments that every user may see, as JSON."""
+    redactor, shown = redactor_of(declared, arguments), {}
+    for name, value in arguments.items():
+        if name in declared.secret:
+            shown[name] = MASK
+        elif len(json.dumps(value)) > PUBLIC_LENGTH_MAX:
+            shown[name] = OMITTED
+        else:
+            shown[name] = redactor.redact_nested(value)
+    return json.dumps(shown)
+
+
+def redactor_of(declared: StartType[Any], arguments: Plain) -> Redactor:
+    """Return a redactor for the secret arguments that are texts."""
+    return Redactor(arguments[name] for name in declared.secret if isinstance(arguments[name], str))
+
+
+def require_size(what: str, size: int, limit: int) -> None:
+    """Raise Failed if a part of the record exceeds its limit."""
+    if size > limit:
+        raise Failed(87, f"The {what} of the operation would take {size} bytes; the limit is {limit}.", "too-large")

@@ -1,0 +1,79 @@
+"""Turns a start request into a new record or a preview."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Final
+
+from clussvc.api.requests import Plain, StartType, plain
+from clussvc.model.operations import Lock, Operation, PlannedStep, Progress
+from clussvc.operations.arguments import pack, public, redactor_of, require_size
+from clussvc.operations.cluster import Connection, Failed
+from clussvc.operations.kind import Plan, Planner, kind_of
+from clussvc.operations.run import SENTENCE_LENGTH_MAX, STATE_BYTES_MAX
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview
+
+STEPS_BYTES_MAX: Final = 128 * 1024
+"""The limit for the names and parameters of all steps."""
+
+
+def new_operation(
+    connection: Connection, declared: StartType[Any], arguments: Plain, require_free: Callable[[Lock], None]
+) -> Operation:
+    """Plan an operation, and return its record without a number or an author. Raises Failed."""
+    packed = pack(arguments)
+    planner = Planner(connection, require_free, is_preview=False)
+    plan = _plan(planner, declared, arguments)
+    known, steps = kind_of(declared).steps, []
+    for action, parameter in plan.steps:
+        step = known[action.__name__]
+        steps.append(
+            PlannedStep(
+                name=action.__name__,
+                parameter=json.dumps(parameter),
+                has_undo=step.undo is not None,
+                remedy=step.point_of_no_return,
+            )
+        )
+    state = json.dumps(plan.state)
+    require_size("steps", sum(len(step.name + step.parameter + step.remedy) for step in steps), STEPS_BYTES_MAX)
+    require_size("state", len(state), STATE_BYTES_MAX)
+    return Operation(
+        kind=declared.name,
+        description=redactor_of(declared, arguments).redact(plan.description)[:SENTENCE_LENGTH_MAX],
+        arguments=public(declared, arguments),
+        packed_arguments=packed,
+        locks=tuple(planner.locks),
+        steps=tuple(steps),
+        progress=Progress(state=state),
+    )
+
+
+def preview(
+    connection: Connection, declared: StartType[Any], arguments: Plain, require_free: Callable[[Lock], None]
+) -> OperationPreview:
+    """Plan an operation, and describe it. Raises Failed."""
+    pack(arguments)
+    planner = Planner(connection, require_free, is_preview=True)
+    plan = _plan(planner, declared, arguments)
+    redact = redactor_of(declared, arguments).redact_nested
+    return {
+        "description": redact(plan.description),
+        "steps": [action.__name__ for action, _ in plan.steps],
+        "locks": [str(lock) for lock in planner.locks],
+        "risks": redact(plan.risks),
+        "warnings": redact(plan.warnings),
+        "notes": redact(plan.notes),
+        "changes": plain(plan.changes),
+        "details": redact(plan.details),
+    }
+
+
+def _plan(planner: Planner, declared: StartType[Any], arguments: Plain) -> Plan:
+    try:
+        return kind_of(declared).plan(planner, **arguments)
+    except Failed as failed:
+        raise Failed(failed.status, redactor_of(declared, arguments).redact(failed.message), failed.code) from None

@@ -1,0 +1,41 @@
+"""The public view of an operation's record."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+from clussvc.model.operations import Operation
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationRow
+
+
+def operation_row(operation: Operation) -> OperationRow:
+    """Describe an operation, without its state, its steps' parameters or its secret arguments."""
+    progress, error = operation.progress, operation.progress.error
+    return {
+        "number": operation.number,
+        "kind": operation.kind,
+        "description": operation.description,
+        "arguments": json.loads(operation.arguments),
+        "author": operation.author.who,
+        "role": operation.role,
+        "reason": operation.author.why,
+        "locks": [str(lock) for lock in operation.locks],
+        "status": operation.status.value,
+        "ended": operation.ended,
+        "steps": [step.name for step in operation.steps],
+        "steps_done": progress.position,
+        "progress": progress.lines[-1] if progress.lines else "",
+        "lines": [*progress.lines],
+        "line_count": progress.line_count,
+        "can_cancel": operation.can_cancel,
+        "cancelled_by": operation.cancelled_by,
+        "started_ms": operation.started_ms,
+        "ended_ms": operation.ended_ms,
+        "version": operation.version,
+        "result": json.loads(progress.result),
+        "error": {"code": error.code, "status": error.status, "message": error.message} if error else None,
+        "left_behind": progress.left_behind,
+    }

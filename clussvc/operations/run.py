@@ -1,0 +1,104 @@
+"""The port through which a step reaches the cluster and its own record."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any, Final, Protocol
+
+from clussvc import api
+from clussvc.api.requests import Change, Plain, Query, R
+from clussvc.model.operations import Operation, Progress
+from clussvc.model.security.redaction import Redactor
+from clussvc.operations.arguments import require_size
+from clussvc.operations.cluster import Cancelled, Cluster, Connection
+
+STATE_BYTES_MAX: Final = 64 * 1024
+RESULT_BYTES_MAX: Final = 16 * 1024
+LINES_KEPT: Final = 20
+SENTENCE_LENGTH_MAX: Final = 2_000
+
+
+class Driver(Connection, Protocol):
+    """Keeps the record of one operation: the service in the replicated log, a client in its memory."""
+
+    def record(self) -> Operation:
+        """Return the current record. Raises Interrupted."""
+
+    def commit(self, progress: Progress, change: Change | None = None) -> None:
+        """Save the progress and make the change: both or neither. Raises Failed, Cancelled or Interrupted."""
+
+    def redact(self, value: Any) -> Any:
+        """Remove the cluster's secrets from a JSON value."""
+
+
+class Run(Cluster):
+    """A running operation. Every method may raise Cancelled or Interrupted."""
+
+    def __init__(self, driver: Driver, arguments: Plain, redactor: Redactor) -> None:
+        super().__init__(driver)
+        self._driver, self._redactor = driver, redactor
+        self.arguments = arguments
+        """All arguments of the start request by name, as JSON values."""
+
+    @property
+    def state(self) -> Plain:
+        """A copy of what the plan and the steps have saved."""
+        state: Plain = json.loads(self._driver.record().progress.state)
+        return state
+
+    def current(self) -> Operation:
+        """Return the record, unless the operation has to stop."""
+        operation = self._driver.record()
+        if operation.cancelled_by and operation.can_cancel:
+            raise Cancelled
+        return operation
+
+    def call(self, query: Query[R]) -> R:
+        """Run a query. One with side effects is not fenced, so it must be safe to repeat."""
+        self.current()
+        return super().call(query)
+
+    def sleep(self, seconds: float) -> None:
+        """Pause briefly."""
+        self.current()
+        super().sleep(seconds)
+
+    def save(self, **values: Any) -> None:
+        """Add JSON values to the state."""
+        self._driver.commit(self._with_state(values))
+
+    def change(self, change: Change, /, **values: Any) -> None:
+        """Make a change, and add values to the state only if it is made. Raises Failed if it is refused."""
+        self._driver.commit(self._with_state(values), change)
+
+    def change_many(self, changes: Sequence[Change], /, **values: Any) -> None:
+        """Like :meth:`change`, for up to 500 changes that are made atomically."""
+        self.change(api.cluster.change_many([*changes]), **values)
+
+    def progress(self, sentence: str) -> None:
+        """Tell the users what is happening. Each new sentence costs a log entry."""
+        progress, sentence = self.current().progress, self.clean(sentence)
+        if progress.lines[-1:] != (sentence,):
+            lines = (*progress.lines, sentence)[-LINES_KEPT:]
+            self._driver.commit(replace(progress, lines=lines, line_count=progress.line_count + 1))
+
+    def set_result(self, **values: Any) -> None:
+        """Add JSON values to the result, which every user can read."""
+        progress = self.current().progress
+        values = self._driver.redact(self._redactor.redact_nested(values))
+        result = json.dumps(json.loads(progress.result) | values)
+        require_size("result", len(result), RESULT_BYTES_MAX)
+        self._driver.commit(replace(progress, result=result))
+
+    def clean(self, text: str) -> str:
+        """Return a text as the record may hold it: without secrets, encodable and bounded."""
+        redacted: str = self._driver.redact(self._redactor.redact(text))
+        return redacted[:SENTENCE_LENGTH_MAX].encode(errors="replace").decode()
+
+    def _with_state(self, values: Plain) -> Progress:
+        progress = self.current().progress
+        state = json.dumps(json.loads(progress.state) | values)
+        require_size("state", len(state), STATE_BYTES_MAX)
+        return replace(progress, state=state)
