@@ -202,6 +202,7 @@ nav:
           - decisions/load-balancing-convergence.md
           - decisions/packet-filter.md
           - decisions/restart-in-place.md
+          - decisions/operations.md
           - decisions/keys.md
           - decisions/clocks.md
           - decisions/releasing.md

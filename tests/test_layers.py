@@ -44,7 +44,7 @@ MAY_IMPORT = {
     "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
     "groups": {"membership", "quorum", "resources", "global_update", "constraints"},
     "core": {"membership", "quorum", "resources", "global_update", "groups"},
-    "health": {"membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
+    "health": {"operations", "membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
     "insight": {"membership", "resources", "global_update", "groups", "health", "constraints"},
     "api": {"groups", "health", "insight"},  # Their dataclasses declare some results.
     "operations": {"api"},  # Steps reach the cluster only through requests.

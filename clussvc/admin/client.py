@@ -39,8 +39,6 @@ from clussvc.model.user_input.text import read_text
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import EventRow
-
-if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
 
 CONNECT_TIMEOUT_S = 5.0

@@ -208,16 +208,16 @@ class ApiObject:
         """Declare a change. On the wire, a request id precedes its arguments."""
         return lambda function: ChangeType(self.name, function, role, risky=risky)
 
-
-def encoded(value: R) -> Encoded[R]:
-    """Convert a dataclass for a result."""
-    return cast("Encoded[R]", plain(value))
-
     def operation(
         self, role: Role, module: str, *, secret: tuple[str, ...] = ()
     ) -> Callable[[Callable[P, object]], StartType[P]]:
         """Declare the start of an operation. It takes a request id like a change, and only JSON types as arguments."""
         return lambda function: StartType(self.name, function, role, module, secret)
+
+
+def encoded(value: R) -> Encoded[R]:
+    """Convert a dataclass for a result."""
+    return cast("Encoded[R]", plain(value))
 
 
 def plain(value: Any) -> Any:

@@ -6,7 +6,7 @@ from clussvc.core.context import NodeContext
 from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.global_update.format_versions import allowed_at_level, level_of
-from clussvc.global_update.updates import ConfirmNodeDown, MoveGroup, SetLevel, SetQuorum, Update
+from clussvc.global_update.updates import Batch, ConfirmNodeDown, MoveGroup, SaveOperation, SetLevel, SetQuorum, Update
 from clussvc.membership.regroup import level_blocker
 from clussvc.model import reports
 from clussvc.model.config import Config
@@ -25,6 +25,10 @@ class CommandChecks:
         config = self._context.config
         if config is None:
             return None
+        match update:
+            case Batch(updates=(SaveOperation(), fenced)):
+                # An operation's change is checked as it would be without the fence.
+                return self.refusal(fenced)
         return (
             self._confirms_reachable_node(config, update)
             or self._switches_log_too_early(config, update)

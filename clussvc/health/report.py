@@ -21,11 +21,13 @@ from clussvc.health.link_problems import is_excluded, link_rows
 from clussvc.health.model import RESTART_PENDING, Health, Problem, worst
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.operations import running
 from clussvc.model.resources.mirrors import PROGRESS_MARK
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
+from clussvc.operations.rows import operation_row
 from clussvc.resources.alternatives import is_idle
 from clussvc.resources.known_types import find_type
 
@@ -76,6 +78,7 @@ def cluster_report(
         "problems": problem_rows(found.problems),
         "problem_count": len(found.problems),
         "node_failure_risk": risk,
+        "operations": [operation_row(operation) for operation in running(config.operations)],
     }
 
 

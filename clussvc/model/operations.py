@@ -201,10 +201,3 @@ def find_holder(operations: Iterable[Operation], locks: Iterable[Lock]) -> tuple
             if any(held.overlaps(lock) for lock in wanted):
                 return operation, held
     return None
-
-
-def describe_holder(operation: Operation, lock: Lock) -> str:
-    """Return a sentence that names the operation, its author and the locked object."""
-    return (
-        f"Operation {operation.number} ({operation.description}), started by {operation.author.who}, has locked {lock}."
-    )

@@ -76,4 +76,6 @@ def _plan(planner: Planner, declared: StartType[Any], arguments: Plain) -> Plan:
     try:
         return kind_of(declared).plan(planner, **arguments)
     except Failed as failed:
+        if not declared.secret:
+            raise
         raise Failed(failed.status, redactor_of(declared, arguments).redact(failed.message), failed.code) from None

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from clussvc.global_update.updates import Batch, SetClusterProperties, Update
 from clussvc.model.config import Config
-from clussvc.model.operations import Lock, describe_holder, find_holder, running
+from clussvc.model.operations import Lock, find_holder, running
 
 _TIMING_PROPERTIES = {"timingprofile", "minimumlease", "maximumlease"}
 
@@ -17,7 +17,10 @@ def lock_notes(config: Config, update: Update) -> list[str]:
         return []
     parts = update.updates if isinstance(update, Batch) else (update,)
     holder = find_holder(config.operations, (lock for part in parts for lock in _objects_of(config, part)))
-    return [f"{describe_holder(*holder)} This change may make it fail."] if holder else []
+    if holder is None:
+        return []
+    operation, lock = holder
+    return [f"Operation {operation.number} ({operation.description}) is working on {lock}; this change may disturb it."]
 
 
 def _objects_of(config: Config, update: Update) -> Iterator[Lock]:

@@ -59,7 +59,9 @@ class OperationHandler(Handler):
 
         declared = api.find(start.object, start.method)
         if not isinstance(declared, StartType):
-            raise Refused(bad_argument(f"{start.object[:40]}.{start.method[:40]} does not start an operation."))
+            raise Refused(
+                bad_argument("{name} does not start an operation.", name=f"{start.object}.{start.method}"[:80])
+            )
         arguments = plain(checked_arguments(declared, start.args, start.kwargs))
         connection = HandlerConnection(self.access, self.caller, self.kinds)
         try:
@@ -99,7 +101,7 @@ def start_method(declared: StartType[Any]) -> Exposed:
         operation = _started_by(handler, request)
         if operation is not None:
             return operation_row(operation)
-        forgotten = Report(code="operation-not-found", status=1168, message="The operation has ended long ago.")
+        forgotten = Report.of("operation-not-found", 1168, "The operation of this request is no longer kept.")
         raise Refused(refusal or handler.config.recent.get(request) or forgotten)
 
     return starts(declared)(start)

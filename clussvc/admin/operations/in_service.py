@@ -12,11 +12,11 @@ from clussvc.admin import chunking
 from clussvc.admin.roles import Caller, find_role
 from clussvc.api.requests import Change, Query, R, plain
 from clussvc.global_update.apply.operations import lock_refusal
-from clussvc.global_update.updates import Batch, SaveOperation, SetLevel, Update
+from clussvc.global_update.updates import Batch, SaveOperation, Update
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Progress, find_operation
 from clussvc.model.records import NOBODY, Author
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 from clussvc.operations.cluster import Cancelled, Failed, Interrupted
 from clussvc.operations.runner import run_to_end
 from clussvc.ports import ClusterAccess
@@ -59,8 +59,8 @@ class HandlerConnection:
         answer = method(*plain(args), **plain(kwargs))
         answer = chunking.completed(lambda args, kwargs: method(*args, **kwargs), answer)
         if "report" in answer:
-            report = answer["report"]
-            raise Failed(report["status"], report["message"], report["code"])
+            report = Report.from_plain(answer["report"])
+            raise Failed(report.status, report.message, report.code)
         return answer["ok"]
 
 
@@ -112,8 +112,6 @@ class ServiceDriver(HandlerConnection):
     def execute_fenced(self, update: Update, request: RequestId | None, author: Author) -> Report | None:
         """Execute a handler's update only if the record still has this driver's version. Raises Interrupted."""
         updates = update.updates if isinstance(update, Batch) else (update,)
-        if any(isinstance(part, SetLevel) for part in updates):
-            return bad_argument("An operation cannot raise the functional level.")  # Only a single update is checked.
         return self._execute(self._next_progress or self._operation.progress, updates, request, author)
 
     def _execute(

@@ -3,6 +3,7 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.results.objects import FromNode, ProblemRow
+from clussvc.api.results.operations import OperationRow
 
 
 class CapacityRow(TypedDict):
@@ -156,3 +157,4 @@ class ClusterReport(TypedDict):
     problems: list[ProblemRow]
     problem_count: int
     node_failure_risk: str
+    operations: list[OperationRow]

@@ -16,7 +16,6 @@ from clussvc.model.operations import (
     Lock,
     Operation,
     Status,
-    describe_holder,
     find_holder,
     find_operation,
     running,
@@ -33,8 +32,8 @@ def start_operation(config: Config, update: StartOperation, at_ms: int) -> Resul
     if refusal := lock_refusal(config, update.operation.locks):
         return refusal
     if len(running(config.operations)) >= RUNNING_MAX:
-        message = f"{RUNNING_MAX} operations are running, which is the limit. Wait until one of them has ended."
-        return Report(code="too-many-operations", status=_BUSY, message=message)
+        template = "{limit} operations are running, which is the limit. Wait until one of them has ended."
+        return Report.of("too-many-operations", _BUSY, template, limit=RUNNING_MAX)
     number = config.operations[-1].number + 1 if config.operations else 1
     started = replace(update.operation, number=number, started_ms=at_ms)
     finished = [operation for operation in config.operations if operation.ended]
@@ -49,11 +48,11 @@ def save_operation(config: Config, update: SaveOperation, at_ms: int) -> Result:
     """Save the progress of the one runner that holds the current version."""
     before = find_operation(config.operations, update.number)
     if before is None or before.ended or before.version != update.version:
-        return Report(code=SUPERSEDED, status=_INVALID_STATE, message=f"Operation {update.number} has moved on.")
+        return Report.of(SUPERSEDED, _INVALID_STATE, "Operation {number} has moved on.", number=update.number)
     after = before.with_progress(update.progress, at_ms)
     if before.cancelled_by and after.remedy and not before.remedy:
         # The cancellation was accepted first, so the point of no return must not be passed.
-        return Report(code=CANCELLED, status=_INVALID_STATE, message=f"Operation {update.number} was cancelled.")
+        return Report.of(CANCELLED, _INVALID_STATE, "Operation {number} was cancelled.", number=update.number)
     return Accepted(config=_with_operation(config, after), records=_end_event(config, after) if after.ended else ())
 
 
@@ -66,16 +65,18 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
         records = _event(config, operation, "dismissed", "is no longer reported as a problem.")
         return Accepted(config=_with_operation(config, replace(operation, dismissed=True)), records=records)
     if operation.ended:
-        message = f"Operation {operation.number} has already ended; its status is {operation.status.value}."
-        return Report(code="operation-ended", status=_INVALID_STATE, message=message)
+        template = "Operation {number} has already ended; its status is {state}."
+        return Report.of(
+            "operation-ended", _INVALID_STATE, template, number=update.number, state=operation.status.value
+        )
     if operation.cancelled_by:
         return Accepted(config=config)
     if not operation.can_cancel:
-        message = (
-            f"Operation {operation.number} can no longer be cancelled: it is past its point of no return, or already "
+        template = (
+            "Operation {number} can no longer be cancelled: it is past its point of no return, or already "
             "ending. Wait for it."
         )
-        return Report(code="cannot-cancel", status=_INVALID_STATE, message=message)
+        return Report.of("cannot-cancel", _INVALID_STATE, template, number=update.number)
     records = _event(config, operation, "cancelling", "is being cancelled.")
     return Accepted(config=_with_operation(config, replace(operation, cancelled_by=update.who)), records=records)
 
@@ -85,14 +86,23 @@ def lock_refusal(config: Config, locks: Iterable[Lock]) -> Report | None:
     holder = find_holder(config.operations, locks)
     if holder is None:
         return None
-    message = f"{describe_holder(*holder)} Wait for it or cancel it. Nothing was changed."
-    return Report(code="operation-conflict", status=_BUSY, message=message)
+    operation, lock = holder
+    return Report.of(
+        "operation-conflict",
+        _BUSY,
+        "Operation {number} ({description}), started by {author}, has locked {lock}. Wait for it or cancel it. "
+        "Nothing was changed.",
+        number=operation.number,
+        description=operation.description,
+        author=operation.author.who,
+        lock=str(lock),
+    )
 
 
 def operation_not_found(number: int) -> Report:
     """No operation has that number."""
-    message = f"There is no operation {number}. Only the latest {FINISHED_KEPT} finished operations are kept."
-    return Report(code="operation-not-found", status=1168, message=message)
+    template = "There is no operation {number}. Only the latest {kept} finished operations are kept."
+    return Report.of("operation-not-found", 1168, template, number=number, kept=FINISHED_KEPT)
 
 
 def _with_operation(config: Config, changed: Operation) -> Config:

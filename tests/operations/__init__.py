@@ -1,0 +1,1 @@
+"""Tests of the operations engine and its kinds."""

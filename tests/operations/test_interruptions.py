@@ -1,0 +1,39 @@
+"""Every kind of operation ends finished or rolled back, wherever it is interrupted."""
+
+import importlib
+import pkgutil
+
+import pytest
+
+from clussvc import api
+from clussvc.api.requests import StartType, declaration_of
+from tests.operations import scenarios
+from tests.operations.harness import FAULTS, Scenario, cancel, run_with_fault
+
+MODULES = [
+    importlib.import_module(each.name) for each in pkgutil.iter_modules(scenarios.__path__, f"{scenarios.__name__}.")
+]
+SCENARIOS = [
+    value
+    for module in MODULES
+    for name, value in vars(module).items()
+    if isinstance(value, type) and issubclass(value, Scenario) and value.__module__ == module.__name__
+    if not name.startswith("_")
+]
+
+
+def test_every_kind_has_a_scenario():
+    kinds = {declared.name for declared in api.declarations() if isinstance(declared, StartType)}
+
+    assert {declaration_of(scenario().start()).name for scenario in SCENARIOS} == kinds
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_an_operation_survives_a_fault_at_every_request(scenario, fault):
+    _, points = run_with_fault(scenario)
+
+    statuses = {run_with_fault(scenario, fault, point)[0]["status"] for point in range(points)}
+
+    assert "succeeded" in statuses
+    assert "cancelled" in statuses or fault is not cancel or getattr(scenario, "is_irreversible", False)
