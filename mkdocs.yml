@@ -143,6 +143,7 @@ nav:
       - reference/writing-resources.md
       - reference/health-checks.md
       - reference/api.md
+      - reference/http-api.md
       - reference/pacemaker-import.md
       - reference/limits.md
       - reference/platforms.md
@@ -210,6 +211,7 @@ nav:
           - decisions/short-heartbeats.md
           - decisions/secrets.md
           - decisions/console.md
+          - decisions/http-api.md
           - decisions/netlink.md
           - decisions/reset-connections.md
           - decisions/nfs-port-mapper.md

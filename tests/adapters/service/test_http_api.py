@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from contextlib import ExitStack
 
 from clussvc import api
@@ -9,7 +10,7 @@ from clussvc.admin.client import connect
 from clussvc.api.arguments import assigned
 from tests.adapters.resources.types.conftest import needs
 from tests.adapters.service.test_daemon import Machine, token_for
-from tests.cli.http_api.support import curl, json_body
+from tests.cli.http_api.support import curl, curl_argv, json_body
 from tests.ports import free_port
 from tests.waiting import wait_until
 
@@ -33,9 +34,11 @@ def test_enable_repeat_on_another_node_revoke_and_disable(tmp_path):
             machine.wait_up()
         token = send(first, api.token.create("ci", "administrator"))["token"]
 
+        bearer = ("-H", f"Authorization: Bearer {token}")
+
         def call(machine, path, *options):
             url = f"https://{machine.address}:{console_port}/api/v1/{path}"
-            return curl(first.data / "keys/ca.pem", url, "-H", f"Authorization: Bearer {token}", *options)
+            return curl(first.data / "keys/ca.pem", url, *bearer, *options)
 
         def urls():
             return [node["url"] for node in send(first, api.http_api.status())["nodes"]]
@@ -59,7 +62,13 @@ def test_enable_repeat_on_another_node_revoke_and_disable(tmp_path):
         )
         assert [event["object"] for event in page["result"]["events"]] == ["WEB"]
 
-        send(first, api.token.revoke("ci"))
+        resume = ("-H", f"Last-Event-ID: {page['result']['events'][0]['cursor'] - 1}")
+        argv = curl_argv(first.data / "keys/ca.pem", f"{expected[0]}/events", "-N", *bearer, *resume)
+        with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as stream:
+            assert '"group.created"' in next(line for line in stream.stdout if line.startswith("data:"))
+            send(second, api.token.revoke("ci"))
+            assert "event: error" in stream.stdout.read()
+        assert stream.returncode == 0
         assert send(second, api.token.status(), fresh=True) == []
         assert [call(machine, "node/status")[0] for machine in (first, second)] == [401, 401]
 

@@ -139,9 +139,13 @@ def served_api(access=None, enabled="1"):
         yield Server(fake, Path(directory), cleanup)
 
 
+def curl_argv(ca, url, *options):
+    return ["curl", "-s", "--noproxy", "*", "--max-time", "30", "--cacert", ca, *options, url]
+
+
 def curl(ca, url, *options):
     """Return the status and the JSON body. The status is 0 if there was no answer."""
-    argv = ["curl", "-s", "--noproxy", "*", "--max-time", "30", "--cacert", ca, "-w", "\n%{http_code}", *options, url]
+    argv = curl_argv(ca, url, "-w", "\n%{http_code}", *options)
     body, _, status = subprocess.run(argv, capture_output=True, text=True).stdout.rpartition("\n")
     return int(status), json.loads(body or "null")
 

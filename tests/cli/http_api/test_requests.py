@@ -5,6 +5,8 @@ from __future__ import annotations
 import base64
 import contextlib
 import hashlib
+import json
+import re
 import ssl
 import subprocess
 import sys
@@ -12,8 +14,10 @@ import sys
 import pytest
 
 from clussvc import api
+from clussvc.api.arguments import assigned
 from tests.adapters.resources.types.conftest import needs
 from tests.cli.http_api.support import curl, json_body, served_api
+from tests.docs.pages import DOCS
 
 KEY = {"Idempotency-Key": "deploy-0001"}
 
@@ -201,3 +205,35 @@ def test_one_client_cannot_take_all_streams(server):
         assert client.get("events").error == (429, "too-many-requests")
         assert client.get("node/status").status == 200
         streams.enter_context(server.with_token().events())
+
+
+def test_the_bodies_in_the_reference_work(server):
+    properties, batch = re.findall(r"```json\n(.*?)```", (DOCS / "reference/http-api.md").read_text(), re.DOTALL)
+    client = server.with_token()
+    server.send(api.group.create("WEB"))
+
+    assert client.post("group/set_properties", properties.encode()).status == 200
+    assert client.post("configuration/suppose", {"changes": json.loads(batch)["changes"]}).body["result"]["changed"]
+    assert client.post("cluster/change_many", batch.encode()).status == 200
+
+
+def test_a_stream_reports_events_that_are_no_longer_in_the_history(server):
+    client = server.with_token()
+    del server.access._history[:-1]
+
+    with client.events("?after=1") as events:
+        assert next(events) == {"event": "lost", "data": {"after": 1}}
+
+
+def test_a_repeated_start_returns_the_same_operation(server):
+    client, body = server.with_token("operator", "ci"), {"name": "WEB", "reason": "CHG-17"}
+    server.send(api.group.create("WEB"))
+    server.send(api.resource.create("app", "Generic Application", "WEB", private=[assigned("CommandLine", "true")]))
+    server.send(api.group.online("WEB"))
+
+    first, second = (client.post("group/rolling_restart", body, KEY).body["result"] for _ in range(2))
+
+    assert first["number"] == second["number"]
+    (listed,) = client.get("operation/list").body["result"]
+    assert (listed["author"], listed["reason"]) == ("token/ci", "CHG-17")
+    assert client.get(f"operation/wait?number={first['number']}&wait_ms=20000").body["result"]["status"] == "succeeded"
