@@ -23,6 +23,7 @@ from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change, ChangeType, Declaration, QueryType
 from clussvc.api.signatures import type_hints
 from clussvc.model.messages import Message
+from cluster_cli.grammar.syntax import split_list
 from cluster_cli.http_api.errors import bad_argument
 
 BASE: Final = "/api/v1"
@@ -198,8 +199,7 @@ def _for_service(hint: Any, value: Any) -> Any:
 
 def _assignment(name: str, value: str | int | list[str]) -> Assigned:
     if isinstance(value, str):
-        parts = tuple(part.strip() for part in value.split(",")) if value else ()
-        return Assigned(name=name, text=value, parts=parts)
+        return Assigned(name=name, text=value, parts=split_list(value))
     return assigned(name, int(value) if isinstance(value, bool) else value)
 
 

@@ -13,6 +13,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role, on_behalf
 from clussvc.codec import decode_config, encode_config
+from clussvc.configdb.rows import later_row, with_later
 from clussvc.model.records import Selection
 from clussvc.model.reports import needs_level
 from cluster_cli.http_api import callers, openapi
@@ -106,7 +107,14 @@ def test_a_token_is_stored_as_a_hash_and_shown_nowhere(server):
 
     assert secret not in shown and config.api_tokens[0].secret_sha256 not in shown
     assert secret.encode() not in encode_config(config)
-    assert decode_config(encode_config(config)).api_tokens == config.api_tokens
+
+
+def test_tokens_are_kept_in_snapshots_backups_and_the_database(server):
+    server.token()
+    config = server.access.config()
+
+    assert decode_config(encode_config(config)).api_tokens == config.api_tokens != ()
+    assert with_later(replace(config, api_tokens=()), later_row(config)).api_tokens == config.api_tokens
 
 
 def test_a_wrong_token_is_refused_and_audited_even_with_a_certificate(server):
