@@ -57,6 +57,8 @@ def document() -> Schema:
 
 def _portable(schema: Any) -> Any:
     """Remove ``items: false`` from tuples. ``maxItems`` says the same, and generators fail on a boolean schema."""
+    if schema == {"type": "array"}:
+        return {"type": "array", "items": {}}  # Generators need the key even if any item is allowed.
     if isinstance(schema, dict):
         return {key: _portable(value) for key, value in schema.items() if (key, value) != ("items", False)}
     return [_portable(item) for item in schema] if isinstance(schema, list) else schema

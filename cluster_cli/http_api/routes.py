@@ -3,7 +3,7 @@
 A body has the declared arguments, except for two types whose Pyro5 format is awkward to write:
 
 - Property assignments are an object: ``{"Priority": 3000, "AntiAffinityClassNames": ["db", "web"]}``.
-- A change in a batch is ``{"request": "group/create", "arguments": {"name": "WEB"}}``.
+- A change in a batch is ``{"request": "group/create", "arguments": {"name": "WEB"}}``. So is an operation to preview.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ import msgspec
 
 from clussvc import api
 from clussvc.api.arguments import Assigned, assigned
-from clussvc.api.requests import Change, ChangeType, Declaration, QueryType
+from clussvc.api.requests import Change, ChangeType, Declaration, QueryType, Start, StartType
 from clussvc.api.signatures import type_hints
 from clussvc.model.messages import Message
 from cluster_cli.grammar.syntax import split_list
@@ -165,7 +165,7 @@ def _alternatives(hint: Any) -> tuple[Any, ...]:
 @functools.cache
 def _body_type(hint: Any) -> Any:
     """Return the type that a body has in place of a declared type."""
-    special = {int: Integer, list[Assigned]: Properties, list[Change]: list[BatchItem]}
+    special = {int: Integer, list[Assigned]: Properties, list[Change]: list[BatchItem], Start: BatchItem}
     if hint in special:
         return special[hint]
     if len(_alternatives(hint)) > 1:
@@ -194,13 +194,20 @@ def _for_service(hint: Any, value: Any) -> Any:
         return [msgspec.to_builtins(_assignment(name, given)) for name, given in value.items()]
     if value is not None and list[Change] in _alternatives(hint):
         return [_change(item, position) for position, item in enumerate(value, start=1)]
-    return value
+    return _start(value) if hint is Start else value
 
 
 def _assignment(name: str, value: str | int | list[str]) -> Assigned:
     if isinstance(value, str):
         return Assigned(name=name, text=value, parts=split_list(value))
     return assigned(name, int(value) if isinstance(value, bool) else value)
+
+
+def _start(item: Mapping[str, Any]) -> list[Any]:
+    route = routes().get(item["request"])
+    if route is None or not isinstance(route.declaration, StartType):
+        raise bad_argument("'request' must be the route that starts an operation, such as group/rolling_restart.")
+    return route.batch_item(item["arguments"])
 
 
 def _change(item: Mapping[str, Any], position: int) -> list[Any]:

@@ -90,6 +90,9 @@ ARGUMENTS = {
     "PostgreSQL.describe": ("SQL",),
     "PostgreSQL.start_job": ("SQL", "NODE1", "0" * 8, "backup.check", "{}"),
     "FileServer.start_job": ("Samba", "NODE1", "0" * 8, "check", "{}"),
+    "Operation.show": (1,),
+    "Operation.wait": (1,),
+    "Operation.preview": (api.node.restart_service("NODE3"),),
     "Mirror.check_disk": ("NODE1", "/dev/sdd"),
 }
 """For the queries that need arguments. The other NLB queries get the farm's name."""
@@ -117,6 +120,9 @@ class Cluster(FakeAccess):
 
 def rich_cluster(directory):
     access = Cluster()
+    access.runs_operations = False
+    caller = Caller(who="root", role=Role.ADMINISTRATOR)
+    assert "ok" in HANDLERS["Group"](access, caller, HANDLERS).rolling_restart("request-1", "Cluster Group")
     for number in (1, 2, 3):
         disk = {"size_bytes": 1 << 30, "address": f"10.0.1.{number}", "has_data": False}
         access.replies[f"NODE{number}"] = {**disk, "state": {"progress": ""}, "missing": ["ocf:heartbeat:Dummy"]}

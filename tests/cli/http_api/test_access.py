@@ -50,6 +50,8 @@ def test_no_request_allows_a_role_more_than_pyro_does(role, credential):
         denied_by_pyro, denied_by_http = set(), set()
         for route in routes().values():
             declaration, body = route.declaration, least_value({"$ref": route.body.__name__})
+            if declaration is api.operation.preview:
+                body["start"] = {"request": "node/restart_service", "arguments": {"name": "NODE2"}}
             arguments = ["request-1"] * route.takes_request_id + route.from_body(json.dumps(body).encode()).declared
             answer = getattr(over_pyro[declaration.object], declaration.method)(*arguments)
             if answer.get("report", {}).get("code") == "access-denied":
