@@ -210,6 +210,7 @@ nav:
           - decisions/heartbeats.md
           - decisions/short-heartbeats.md
           - decisions/secrets.md
+          - decisions/messages.md
           - decisions/console.md
           - decisions/http-api.md
           - decisions/netlink.md

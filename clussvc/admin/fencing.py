@@ -152,7 +152,7 @@ def check_verification(known: AgentParameters, device: FenceDevice, verify: bool
     limitation = (
         "can only reset, not power off" if "off" not in known.actions else "cannot report whether a machine is off"
     )
-    return bad_property(owner, "Verify", f"{device.agent} {limitation}; set /prop Verify=0 to trust its exit code")
+    return bad_property(owner, "Verify", f"{device.agent} {limitation}; set Verify=0 to trust its exit code")
 
 
 def slow_timeout_ms(known: AgentParameters, given: Mapping[str, PropertyValue | None]) -> int | None:
@@ -289,12 +289,12 @@ def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
         left_s = (node.quarantined_until_ms - wall_ms) // 1_000 + 1
         notes.append(
             f"Node {node.name} is in quarantine for another {left_s} s, because it was lost {len(node.losses)} times "
-            f"within {config.quarantine_period_s} s; end it with 'cluster node {node.name} /clearquarantine'"
+            f"within {config.quarantine_period_s} s; end it with 'cluster node clear-quarantine {node.name}'"
         )
     if node.fence_failure:
         notes.append(
             f"Node {node.name} could not be fenced: {node.fence_failure}; if it is powered off, confirm that with "
-            f"'cluster node {node.name} /confirmdown'"
+            f"'cluster node confirm-down {node.name} --force'"
         )
     elif node.fence_pending:
         notes.append(f"Node {node.name} will be fenced unless it returns")

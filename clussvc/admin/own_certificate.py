@@ -65,7 +65,7 @@ def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], nod
             return ""
         return (
             f"The certificate in {directory} expires on {end:%Y-%m-%d} and could not be renewed ({problem}). Run "
-            "'cluster admincert' on a node to create a new one."
+            "'cluster certificate create' on a node to create a new one."
         )
 
 

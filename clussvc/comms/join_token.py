@@ -66,7 +66,7 @@ def parse_token(text: str) -> ParsedJoinToken:
     text = "".join(text.split()).strip(".,;:'\"<>()“”")
     if not text.startswith(PREFIX) or len(text) > TOKEN_LENGTH_MAX:
         raise ClusterError(
-            "bad-token", f"this is not a join token; tokens begin with {PREFIX} and come from 'cluster /addnodes:NAME'"
+            "bad-token", f"this is not a join token; tokens begin with {PREFIX} and come from 'cluster node add NAME'"
         )
     try:
         checked = base64.urlsafe_b64decode(text.removeprefix(PREFIX) + "=" * (-len(text.removeprefix(PREFIX)) % 4))

@@ -57,7 +57,7 @@ def request_join(
         raise ClusterError(
             "join-untrusted",
             f"{', '.join(others)}: the token is for another cluster, or the certificate authority has been renewed "
-            "since; no secret was sent. Create a new token with 'cluster /addnodes:NAME' on a member",
+            "since; no secret was sent. Create a new token with 'cluster node add NAME' on a member",
             remote=True,
         )
     raise ClusterError(

@@ -143,7 +143,7 @@ class LostLogEngine(NoEngine):
     def __init__(self, applied_index: int, reason: str) -> None:
         super().__init__(applied_index, "resetquorumlog")
         self.problem = (
-            f"this node has lost its Raft log ({reason}) and is waiting for a new one: run 'cluster /quorum /renewlog' "
+            f"this node has lost its Raft log ({reason}) and is waiting for a new one: run 'cluster quorum renew-log' "
             "on another node"
         )
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from clussvc.compat.events import with_properties_listed
 from clussvc.global_update.object_values import PRIVATE, ConfigObject, values_of
 from clussvc.global_update.result import BY_ADMINISTRATOR, event_records
 from clussvc.global_update.secret_values import wholly_secret
@@ -164,8 +165,7 @@ def _with_values(record: Record, changes: Sequence[ValueChange]) -> str:
     if not record.name.endswith(".properties"):
         return record.message
     described = [describe_change(each) for each in changes if each.object == record.object and each.kind == record.kind]
-    head = record.message.partition(" were set: ")[0]
-    return f"{head} were set: {', '.join(described)}." if described else record.message
+    return with_properties_listed(record, described) if described else record.message
 
 
 def describe_change(change: ValueChange) -> str:

@@ -6,14 +6,13 @@ has an event named ``cluster.undo``, by which all undos are found. Both need fun
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Final
 
-from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Record, Selection
+from clussvc.compat.events import UNDO_CAUSE, undone_change
+from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection
 
 UNDO_EVENT: Final = "cluster.undo"
-UNDO_CAUSE: Final = "undo of change "
 UNDOS: Final = Selection(names=(UNDO_EVENT,), newest=True)
 """Selects the events that complete an undo."""
 
@@ -21,12 +20,6 @@ UNDOS: Final = Selection(names=(UNDO_EVENT,), newest=True)
 def undo_cause(event: int) -> str:
     """Return the ``because`` of the events that undo the change with that number."""
     return f"{UNDO_CAUSE}{event}"
-
-
-def undone_change(record: Record) -> int:
-    """Return the number of the change that this event undid, or 0 if it is not part of an undo."""
-    found = re.fullmatch(rf"{UNDO_CAUSE}(\d+)", record.because) if record.author.who else None
-    return int(found[1]) if found else 0
 
 
 class Undos:

@@ -116,7 +116,10 @@ def _placement_problems(config: Config, group: Group, nodes: Sequence[NodeId]) -
         names = ", ".join(map(config.node_name, nodes))
         yield f"{group.name} has running services on {names}, but may run on only {limit}. Stop or move the others."
     for node in sorted({*nodes} - {*possible_nodes(config, group.id)}):
-        yield f"{group.name} runs on {config.node_name(node)}, which is not a possible owner. Add it with /addowner."
+        yield (
+            f"{group.name} runs on {config.node_name(node)}, which is not a possible owner."
+            f" Add it with: cluster resource add-owner RESOURCE {config.node_name(node)}"
+        )
 
 
 def _resource_problems(config: Config, group: Group, nodes: Sequence[NodeId], answers: ProbeResults) -> Iterator[str]:

@@ -16,6 +16,7 @@ from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import command
 from clussvc.resources.known_types import find_type
 
 ProbeResults = Mapping[NodeId, Mapping[ResourceId, Activity]]
@@ -156,8 +157,8 @@ def with_alternatives(config: Config, found: Sequence[Conflict]) -> Iterator[Con
         if conflict.blocks and conflict.group is not None:
             active = (each for each in found if each.group == conflict.group)
             if all(each.replaceable and each.node == conflict.node for each in active):
-                command = f'cluster group "{config.groups[conflict.group].name}" /online:{conflict.node}'
-                yield replace(conflict, remedy=f"{conflict.remedy[:-1]}, or start the group on that node: {command}")
+                start = f"{command('group', 'start', config.groups[conflict.group].name)} --on {conflict.node}"
+                yield replace(conflict, remedy=f"{conflict.remedy[:-1]}, or start the group on that node: {start}")
                 continue
         yield conflict
 

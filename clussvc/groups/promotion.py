@@ -159,7 +159,7 @@ def force_hint(config: Config, resources: Iterable[Resource]) -> str:
         if leadership.state is not ResourceState.ONLINE and any(
             not_a_candidate(config, leadership, node) or lacking_data(config, leadership, node) for node in up
         ):
-            return f"; to promote stale data anyway, run: cluster res {shlex.quote(leadership.name)} /forceleader:NODE"
+            return f"; to promote stale data anyway, run: cluster resource promote {shlex.quote(leadership.name)} NODE"
     return ""
 
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.groups.networks import network_of
-from clussvc.health.model import Health, Problem, Situation, command
+from clussvc.health.model import Health, Problem, Situation
 from clussvc.health.observed import is_current
 from clussvc.membership.connectivity import interface_states, no_problems_reported
 from clussvc.model.states import InterfaceState, ResourceState
+from clussvc.model.suggestions import command
 
 
 def client_network_problems(situation: Situation) -> Iterator[Problem]:

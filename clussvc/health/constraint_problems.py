@@ -10,11 +10,12 @@ from clussvc.constraints.capacity import CLASS_PREFIX, Usage
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
 from clussvc.groups.reporting.waits import wait_of
-from clussvc.health.model import Health, Problem, Situation, command
+from clussvc.health.model import Health, Problem, Situation
 from clussvc.health.observed import is_current
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import StartWait
+from clussvc.model.suggestions import command
 
 _REBALANCE = f"Once another node is available, preview the moves with: {command('rebalance', '--dry-run')}"
 
@@ -47,11 +48,11 @@ def _step_to_start(config: Config, group: Group) -> str:
         if not any(each.enabled for each in config.resources_of(provider.id)):
             return f"{provider.name} has no enabled resource. Add or enable one, or remove the dependency."
         if best is Availability.OFFLINE:
-            return f"It starts by itself after: {command('group', provider.name, '/online')}"
+            return f"It starts by itself after: {command('group', 'start', provider.name)}"
         if best is not Availability.ONLINE:
             return f"It starts by itself once {provider.name} is online. See: {command('explain', provider.name)}"
     if group.wait is StartWait.PINNED:
-        return f"To let it start on any node: {command('group', group.name, '/online')}"
+        return f"To let it start on any node: {command('group', 'start', group.name)}"
     room = " Start another node, stop a group, or change Limits, Uses or Priority." if group.uses else ""
     return f"It starts by itself once a node qualifies.{room} See: {command('explain', group.name)}"
 
@@ -99,7 +100,7 @@ def ineffective_constraints(situation: Situation) -> Iterator[Problem]:
                 summary = f"{group.name} lacks its dependency {provider.name}"
                 cause = f"{provider.name} is set to offline"
                 yield _degraded(
-                    config, group, "provider-offline", summary, cause, command("group", provider.name, "/online")
+                    config, group, "provider-offline", summary, cause, command("group", "start", provider.name)
                 )
 
 

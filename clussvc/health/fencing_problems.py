@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from clussvc.health.model import Health, Problem, Situation, command
+from clussvc.health.model import Health, Problem, Situation
 from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.membership.fence_levels import device_defect, fence_levels
 from clussvc.membership.fencing import patience_ms
 from clussvc.model.config import Config, Node
+from clussvc.model.suggestions import command
 
 
 def fencing_problems(situation: Situation) -> Iterator[Problem]:
@@ -27,7 +28,9 @@ def fencing_problems(situation: Situation) -> Iterator[Problem]:
                 summary=f"{name} {'could not be fenced' if node.fence_failure else 'will be fenced unless it returns'}",
                 cause=node.fence_failure or _describe_wait(config, node),
                 since_ms=node.down_ms,
-                next_step=f"If it is powered off, end the attempts with: {command('node', name, '/confirmdown')}",
+                next_step=(
+                    f"If it is powered off, end the attempts with: {command('node', 'confirm-down', name, '--force')}"
+                ),
             )
         if failure := view.unfence_failure if node.id == view.node else node.unfence_failure:
             yield problem(
@@ -42,7 +45,7 @@ def fencing_problems(situation: Situation) -> Iterator[Problem]:
                     code="fence-device-unusable",
                     summary=f"Fence device {device.name} cannot fence {name}",
                     cause=defect,
-                    next_step=f"Correct the device, or delete it: {command('fence', device.name, '/delete')}",
+                    next_step=f"Correct the device, or delete it: {command('fence', 'delete', device.name)}",
                 )
 
 

@@ -15,7 +15,7 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.suspended import describe_suspension
 from clussvc.health.constraint_problems import waiting_problem
 from clussvc.health.link_problems import link_obstacle, running_outside
-from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command
+from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation
 from clussvc.health.observed import has_ignored_failure, is_current, silent_since_ms
 from clussvc.health.replication import stale_replicas
 from clussvc.model.config import Config, Group, Resource
@@ -24,6 +24,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, failed_operation, naming_node, root_cause
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.suggestions import command
 from clussvc.nlb.config.properties import TYPE_NAME as NLB
 from clussvc.nlb.host_warnings import is_host_warning
 from clussvc.resources import check_policy
@@ -84,7 +85,7 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
     """Yield one problem for each node on which the resource has failed, the latest first."""
     config, name = situation.config, resource.name
     problem = partial(Problem, kind="resource", object=name, group=listed_name(config, group))
-    retry = command("group", group.name, "/online")
+    retry = command("group", "start", group.name)
     if has_ignored_failure(resource):
         yield problem(
             code="failed-in-maintenance",
@@ -128,7 +129,7 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
 
 
 def _step_after_recovery(config: Config, group: Group, resource: Resource, record: NodeFailure) -> str:
-    node, clear = config.node_name(record.node), command("group", listed_name(config, group), "/clearfailures")
+    node, clear = config.node_name(record.node), command("group", "clear-failures", listed_name(config, group))
     if record.ran_again:
         return f"It has run on {node} again since. To dismiss this failure: {clear}"
     elsewhere = resource.state is ResourceState.ONLINE and group.owned is not None
@@ -162,7 +163,7 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
     problem = partial(
         Problem, kind="group", object=name, group=listed_name(config, group), node=owner, since_ms=since_ms
     )
-    wait = f"Wait, or follow its progress: {command('events', f'/object:{name}')}"
+    wait = f"Wait, or follow its progress: {command('events', 'list', '--object', name)}"
     if any(each.state is ResourceState.UNKNOWN for each in down):
         summary, step = f"The state of {name} is unknown", f"See why: {command('explain', owner)}"
         cause = f"its owner {owner} is unreachable"
@@ -188,13 +189,13 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
         health = Health.FAILED if unplanned else Health.UNKNOWN
         return problem(code="group-moving", health=health, summary=f"{name} is moving", cause=cause, next_step=wait)
     if group.halted:
-        summary, step = f"{name} is kept offline", f"Fix the cause, then run: {command('group', name, '/online')}"
+        summary, step = f"{name} is kept offline", f"Fix the cause, then run: {command('group', 'start', name)}"
         cause = "it failed over too often"
         return problem(code="group-halted", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     unwanted = {each.id: each.name for each in resources if not each.persistent_state}
     if stuck := next((each for each in down if is_blocked_by(each, unwanted)), None):
         needed = ", ".join(unwanted[each] for each in stuck.depends_on if each in unwanted)
-        summary, step = f"{stuck.name} cannot start", f"To start both: {command('res', stuck.name, '/online')}"
+        summary, step = f"{stuck.name} cannot start", f"To start both: {command('resource', 'start', stuck.name)}"
         cause = f"it depends on {needed}, which is set to offline"
         return problem(code="dependency-offline", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     busy = [each for each in resources if each.state.pending] or down
@@ -208,7 +209,7 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     config = situation.config
     if group.move is None and group.owner is not None and (reason := maintenance_reason(config, group)):
         cause = f"it waits for {config.node_name(group.owner)}, because the {reason}"
-        return cause, f"To start it on another node: {command('group', group.name, '/online')}"
+        return cause, f"To start it on another node: {command('group', 'start', group.name)}"
     taken = {each.owned for each in config.instances_of(group.instance_of)} if group.instance_of is not None else ()
     free = [node for node in config.nodes if node not in taken]
     may_return_to = None if waits_for_resume(config, group, resources) else group.owner
@@ -225,7 +226,7 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     if waiting := manual_failover_wait(config, group, able):
         return waiting
     if wait := describe_wait(config, group):
-        return wait, f"To start it on another node now: {command('group', group.name, '/moveto')}"
+        return wait, f"To start it on another node now: {command('group', 'move', group.name)}"
     return None
 
 
@@ -239,7 +240,7 @@ def _step_to_get_owner(situation: Situation, resources: list[Resource], free: li
         if all(permits_group(config, each, node) for each in resources)
     ]
     if paused := next((each for each in allowed if each.up and each.paused), None):
-        return f"Resume {paused.name}: {command('node', paused.name, '/resume')}"
+        return f"Resume {paused.name}: {command('node', 'resume', paused.name)}"
     down = [each.name for each in allowed if not each.up or each.stopping]
     start = f"Start {' or '.join(down[:4])}"
     for node in allowed:
@@ -248,7 +249,7 @@ def _step_to_get_owner(situation: Situation, resources: list[Resource], free: li
     if down and (primary := next((each for each in resources if each.in_step), None)):
         return (
             f"{start}; no other replica is known to have every commit. Only if that is impossible, accept the loss of "
-            f"commits and promote another one: {command('res', primary.name, '/forceleader:NODE')}"
+            f"commits and promote another one: {command('resource', 'promote', primary.name, 'NODE')}"
         )
     return f"{start}." if down else "Fix that on one of the nodes, or add a possible owner."
 
@@ -291,7 +292,9 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
         problem = _degraded(config, resource, owner)
         of_host = [text for key, text in resource.warnings.items() if resource.type == NLB and is_host_warning(key)]
         for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
-            step = f"The warning ends when its cause is fixed. For details: {command('events', f'/object:{name}')}"
+            step = (
+                f"The warning ends when its cause is fixed. For details: {command('events', 'list', '--object', name)}"
+            )
             summary = f"{name} has a warning on {owner}"
             codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
             code = next((code for code in codes if code in _WARNING_CODES), "resource-warning")
@@ -304,14 +307,14 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
                 operation="reload",
                 summary=f"{name} could not reload {', '.join(failure.last_good)} and keeps the previous values",
                 cause=failure.reason.rstrip("."),
-                next_step=f"Correct the values, or set them again to retry: {command('res', name, '/priv')}",
+                next_step=f"Correct the values, or set them again to retry: {command('resource', 'get', name)}",
             )
         if resource.maintenance and resource.instance_of is None:
             yield problem(
                 code="maintenance-mode",
                 summary=f"{name} is in maintenance mode",
                 cause="its failures cause no restart or failover",
-                next_step=f"When the work is done: {command('res', name, '/maint:off')}",
+                next_step=f"When the work is done: {command('maintenance', 'off', '--resource', name)}",
             )
 
 
@@ -344,8 +347,8 @@ def _restart_step(config: Config, resource: Resource) -> str:
     """Advise a restart, unless other nodes report that the resource cannot start with its new properties."""
     name = config.resources[resource.instance_of or resource.id].name
     if doubt := next(iter(unready_nodes(config, [resource]).values()), ""):
-        return f"A restart may fail, because {doubt}. Check first: {command('res', name, '/restart', '/whatif')}"
-    return command("res", name, "/restart")
+        return f"A restart may fail, because {doubt}. Check first: {command('resource', 'restart', name, '--dry-run')}"
+    return command("resource", "restart", name)
 
 
 def _pending_address(situation: Situation, resource: Resource) -> str:

@@ -6,16 +6,9 @@ from collections.abc import Iterator, Set
 from itertools import permutations
 from typing import TYPE_CHECKING, Final
 
+from clussvc.compat.reasons import was_excluded
 from clussvc.health.model import Health, Problem, Situation
-from clussvc.membership.links.description import (
-    EXCLUDED,
-    Cut,
-    Traffic,
-    describe_clone,
-    describe_cuts,
-    find_cuts,
-    node_names,
-)
+from clussvc.membership.links.description import Cut, Traffic, describe_clone, describe_cuts, find_cuts, node_names
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
@@ -67,7 +60,7 @@ def clone_problems(situation: Situation) -> Iterator[Problem]:
             summary=f"{name} has a clone",
             cause=describe_clone(name, mac),
             next_step="Power the clone off. To reuse it, give it another IP address and run "
-            "'cluster node /forcecleanup' on it.",
+            "'cluster node force-cleanup NODE' on it.",
         )
 
 
@@ -105,7 +98,7 @@ def is_excluded(node: Node, view: LiveView) -> bool:
     """Return whether a node is running, but is kept out of the cluster because of its links."""
     if node.up or node.joining or node.id not in view.running or node.id in view.disks.faults:
         return False
-    return EXCLUDED in node.down_because or any(node.id in fault.link for fault in view.links)
+    return was_excluded(node.down_because) or any(node.id in fault.link for fault in view.links)
 
 
 def running_outside(node: Node, view: LiveView) -> tuple[str, str] | None:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.suggestions import command
 from clussvc.model.view import LiveView
 
 RESTART_PENDING = "restart-pending"
@@ -121,14 +121,9 @@ Source = Callable[[Situation], Iterable[Problem]]
 """A function that finds one kind of problem."""
 
 
-def command(*words: str) -> str:
-    """Return a ``cluster`` command line that can be pasted into a shell."""
-    return shlex.join(("cluster", *words))
-
-
 def restart_command(config: Config, resource: Resource) -> str:
     """Return the command that restarts a resource, or what does so below functional level 2."""
     if config.level >= 2:
-        return command("res", resource.name, "/restart")
+        return command("resource", "restart", resource.name)
     group = config.groups[resource.group].name
-    return f"{command('group', group, '/offline', '/wait')}; {command('group', group, '/online')}"
+    return f"{command('group', 'stop', group, '--wait')}; {command('group', 'start', group)}"

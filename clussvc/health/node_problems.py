@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from clussvc.compat.reasons import health_fault
 from clussvc.health.disk_problems import waits_for_disks
 from clussvc.health.link_problems import is_excluded, link_obstacle, running_outside
-from clussvc.health.model import Health, Problem, Situation, command
+from clussvc.health.model import Health, Problem, Situation
 from clussvc.health.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.health.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
@@ -18,6 +19,7 @@ from clussvc.model.missing_votes import joined
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
+from clussvc.model.suggestions import command
 from clussvc.model.witness_url import CREDENTIAL_REJECTED
 
 
@@ -174,13 +176,13 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
                 next_step=(
                     "" if node.fence_failure else repair * (node.id in view.running) or waits_for_disks(situation)
                 )
-                or f"If it stays so, power it off, then run: {command('node', name, '/confirmdown')}",
+                or f"If it stays so, power it off, then run: {command('node', 'confirm-down', name, '--force')}",
             )
         elif peer is not None and peer.problem and node.id not in view.disks.faults:
             yield problem(
                 code="node-unhealthy",
                 summary=f"{name} is unhealthy",
-                cause=peer.problem.removeprefix(f"{name} is unhealthy: "),
+                cause=health_fault(name, peer.problem),
                 next_step=f"Check its disk, network and firewall: {command('explain', name)}",
             )
         if node.up and node.paused:
@@ -188,7 +190,7 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
                 code="node-paused",
                 summary=f"{name} is paused",
                 cause="it accepts no groups",
-                next_step=f"When its maintenance is over: {command('node', name, '/resume')}",
+                next_step=f"When its maintenance is over: {command('node', 'resume', name)}",
             )
         if node.up and node.quorum_paths and config.quorum.on_disk and not node.quorum_trouble:
             yield problem(
@@ -234,7 +236,7 @@ def _down(situation: Situation, node: Node) -> Problem:
         step = f"Check that its firewall allows UDP and TCP port {node.port}. {start}"
     elif situation.config.quarantined(node, situation.now_ms):
         code, summary = "node-quarantined", f"is quarantined until {format_time(node.quarantined_until_ms)}"
-        cause, step = "it failed too often", f"Fix the cause, then run: {command('node', name, '/clearquarantine')}"
+        cause, step = "it failed too often", f"Fix the cause, then run: {command('node', 'clear-quarantine', name)}"
     elif is_excluded(node, situation.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
@@ -295,7 +297,7 @@ def maintenance_problems(situation: Situation) -> Iterator[Problem]:
         if (target := maintenance_target(config, key)) is None:
             continue
         kind = key.partition("/")[0]
-        words = () if kind == "cluster" else (kind, target.name)
+        words = () if kind == "cluster" else (f"--{kind}", target.name)
         parent = getattr(target, "instance_of", None)
         yield Problem(
             code="maintenance-mode",
@@ -306,5 +308,5 @@ def maintenance_problems(situation: Situation) -> Iterator[Problem]:
             node=target.name if kind == "node" else "",
             summary=f"{target.name} is in maintenance mode until {format_time(until_ms)}",
             cause="failures cause no restart or failover",
-            next_step=f"When the work is done: {command(*words, '/hold:off')}",
+            next_step=f"When the work is done: {command('maintenance', 'off', *words)}",
         )

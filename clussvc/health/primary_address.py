@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.global_update.instances import primary_resources_of
-from clussvc.health.model import command
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import index_of
+from clussvc.model.suggestions import command
 
 REPLICA_TYPE: Final = "PostgreSQL Copy"
 PRIMARY_ADDRESS: Final = "LeaderAddress"
@@ -38,7 +38,7 @@ def address_mismatches(config: Config) -> list[AddressMismatch]:
             address=address,
             cause=f"the {PRIMARY_ADDRESS} of {replica.name} is {replica.private[PRIMARY_ADDRESS]}, but the Address of "
             f"{address.name} is {address.private['Address']}",
-            remedy=command("res", replica.name, "/priv", f"{PRIMARY_ADDRESS}={address.private['Address']}"),
+            remedy=command("resource", "set", replica.name, f"{PRIMARY_ADDRESS}={address.private['Address']}"),
         )
         for primary, replica, address in _databases(config)
         if _parsed(address, "Address") != _parsed(replica, PRIMARY_ADDRESS)

@@ -18,7 +18,7 @@ from clussvc.groups.promotion import lacking_data, not_a_candidate
 from clussvc.groups.switchover import broken_replication
 from clussvc.health.database_operations import unfinished_operations
 from clussvc.health.link_problems import running_outside
-from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command, restart_command
+from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, restart_command
 from clussvc.health.observed import is_current
 from clussvc.health.primary_address import address_mismatches, unapplied_address
 from clussvc.model.config import Config, Group, Node, Resource
@@ -29,6 +29,7 @@ from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import command
 from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions, missing_strict_replicas, node_options
 
 PRIMARY: Final = "primary"
@@ -394,7 +395,7 @@ def _next_step(situation: Situation, service: Replication, replica: Replica) -> 
     if not replica.node.up:
         return f"Start {node}. Its replica then catches up by itself."
     if resource is not None and replica.role != REPLICA:
-        start = command("group", config.groups[resource.group].name, "/online")
+        start = command("group", "start", config.groups[resource.group].name)
         if not resource.persistent_state:
             return f"Start the replica on {node}: {start}"
         if _failure(resource):
@@ -405,7 +406,7 @@ def _next_step(situation: Situation, service: Replication, replica: Replica) -> 
         return wrong[1]
     return (
         f"If it does not catch up, check {_channel(config, service, node)}, and the server and the disk of {node}, or"
-        f" restart the replica: {command('res', resource.name, '/restart')}"
+        f" restart the replica: {command('resource', 'restart', resource.name)}"
     )
 
 
@@ -428,7 +429,7 @@ def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
     for each in service.replicas:
         if pending := pending_settings(each):
             group = config.groups[service.primary.group].name
-            cause, step = f"the server cannot reload {pending}", f"Switch over: {command('group', group, '/moveto')}"
+            cause, step = f"the server cannot reload {pending}", f"Switch over: {command('group', 'move', group)}"
             if lowered := _LOWERED_SETTINGS.search(each.status):
                 cause += f", and a switchover cannot lower {lowered[1]}"
                 step = f"Restart the primary on its node: {restart_command(config, service.primary)}"

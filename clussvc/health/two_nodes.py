@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from clussvc.compat.reasons import split_tie
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.model.config import Config, Node
 from clussvc.model.quorum import QuorumKind
-from clussvc.model.view import TIE_REMEDY, LiveView
+from clussvc.model.view import LiveView
 
 
 def tie_warnings(config: Config) -> list[str]:
@@ -15,7 +16,7 @@ def tie_warnings(config: Config) -> list[str]:
     elif config.fencing_tie_breaker:
         return [
             f"{node.name} has no enabled fence device with Verify=1, so its failure stops all groups until you run "
-            f"'cluster node {node.name} /confirmdown'"
+            f"'cluster node confirm-down {node.name} --force'"
             for node in config.nodes.values()
             if not verified_levels(config, node.id)
         ]
@@ -26,7 +27,9 @@ def tie_warnings(config: Config) -> list[str]:
         can_fence = config.level >= 2 and len(nodes) == 2 and all(verified_levels(config, each) for each in nodes)
         warnings.append(
             "The cluster has two votes and no tie-breaker, so the failure of either voter stops all groups. Add a "
-            "witness (cluster /quorum /witness:LOCATION) or a third voter" + ", or set FencingTieBreaker=1" * can_fence
+            "witness (cluster quorum set-witness LOCATION) or a third voter"
+            + ", or set FencingTieBreaker=1"
+            * can_fence
         )
     return warnings
 
@@ -43,7 +46,7 @@ def _why_fencing_is_unused(config: Config) -> str:
 
 def tie_cause(view: LiveView) -> str:
     """Return what the node does about a tie without the remedy, for use beside :func:`survivor_advice`."""
-    return view.tie.partition(f". {TIE_REMEDY}")[0]
+    return split_tie(view.tie)[0]
 
 
 def lost_peer(config: Config, view: LiveView) -> Node | None:
@@ -63,12 +66,12 @@ def survivor_advice(config: Config, view: LiveView, peer: Node) -> str:
     if view.tie:
         return (
             f"If fencing does not succeed, power {peer.name} off yourself, then run on this node: "
-            f"cluster node {peer.name} /confirmdown"
+            f"cluster node confirm-down {peer.name} --force"
         )
     name = config.node_name(view.node)
     first = "Restore access to the witness, or start" if view.witness_problem else "Start"
     loss = f", losing any changes that {peer.name} made alone" if config.has_arbiter or config.dynamic_votes else ""
     return (
         f"{first} {peer.name} or repair the network. To continue without it{loss}, power it off, then run on {name}: "
-        f"systemctl stop clussvc; clussvc run /forcequorum:{name}"
+        f"systemctl stop clussvc; clussvc run --forcequorum {name}"
     )

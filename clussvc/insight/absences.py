@@ -7,10 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.compat.events import is_quorum_loss, silences_in, times_of, without_times
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS, find_onsets
 from clussvc.insight.outages import Outage
-from clussvc.model.missing_votes import QUORUM_LOST, silences_in
-from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, times_of, without_times
+from clussvc.model.missing_votes import QUORUM_LOST
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.service_log.lines import format_duration, format_time
 
@@ -47,7 +48,7 @@ def describe_missing_nodes(outage: Outage, entries: Sequence[HistoryEntry]) -> l
     """List the nodes whose absence cost the quorum, oldest first. Empty if the outage had another cause."""
     reports = [outage.steps[0]] if outage.cause.name == OWN_LOSS else outage.onset.reports
     is_whole = any(each.record.name == CLUSTER_OUTAGE for each in reports)
-    report = next((each for each in reports if QUORUM_LOST in each.record.because), None)
+    report = next((each for each in reports if is_quorum_loss(each.record.because)), None)
     witness = None if report is None else report.record
     if witness is None and not is_whole:
         return []

@@ -74,7 +74,7 @@ def candidate_findings(facts: Answers, networks: Networks, listening: Answers, t
             )
         for address in (address for address, port in listening[name]["ports"].items() if not port):
             yield Finding(
-                FAIL, "networks", f"The port is already in use on {address}.", "Free it, or choose another with /port."
+                FAIL, "networks", f"The port is already in use on {address}.", "Free it, or choose another port."
             )
     if len({machine["version"] for machine in facts.values()}) > 1:
         yield Finding(
@@ -85,7 +85,7 @@ def candidate_findings(facts: Answers, networks: Networks, listening: Answers, t
             FAIL,
             "networks",
             "No network was found on which each machine has an address of its own.",
-            "Use /create and /join on each, with /ipaddr.",
+            "Run 'cluster create' or 'cluster join' on each, and give it its address.",
         )
     yield from reservation_findings(facts)
     yield from host_findings(facts, up=facts)

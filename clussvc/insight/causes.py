@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.compat.events import is_exit
 from clussvc.global_update.object_values import PRIVATE
 from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.resources.state_machine import STABLE_AFTER_MS
 
 _STATES: Final = ("resource.online", "resource.offline", "resource.failed")
-_EXITED: Final = re.compile(r"ended with exit status")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,7 @@ def _starts(states: Sequence[HistoryEntry]) -> Iterator[tuple[HistoryEntry, bool
 
 
 def _exited_at_once(online: HistoryEntry, following: HistoryEntry) -> bool:
-    return following.at_ms - online.at_ms < STABLE_AFTER_MS and bool(_EXITED.search(following.record.message))
+    return following.at_ms - online.at_ms < STABLE_AFTER_MS and is_exit(following.record)
 
 
 def _private_changes(entries: Sequence[HistoryEntry]) -> Iterator[tuple[HistoryEntry, ValueChange]]:

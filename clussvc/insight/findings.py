@@ -17,6 +17,7 @@ from clussvc.model.resources.failures import naming_node
 from clussvc.model.service_log.lines import format_duration, stamp
 from clussvc.model.settings import Timing
 from clussvc.model.states import InterfaceState
+from clussvc.model.suggestions import command
 from clussvc.resources.alternatives import is_subnet_missing
 
 PASS, WARNING, FAIL = "pass", "warning", "fail"
@@ -51,7 +52,10 @@ def group_findings(answers: Answers, subnet_remedies: Mapping[str, str] | None =
             )
             continue
         for name, problems in answer["problems"].items():
-            remedy = f'Fix that, or remove the node from the possible owners: cluster res "{name}" /removeowner:{node}'
+            remedy = (
+                "Fix that, or remove the node from the possible owners:"
+                f" {command('resource', 'remove-owner', name)} {node}"
+            )
             if subnet_remedies and any(map(is_subnet_missing, problems)):
                 remedy = subnet_remedies.get(name, remedy)
             reason = naming_node("; ".join(problems), node).rstrip(".")
@@ -147,7 +151,7 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
             text = f"{node}: {each.partition('; ')[0]}."
             yield Finding(WARNING, "storage", text, "Check its storage connections with: multipath -ll")
         for device, reason in facts["mute_devices"].items():
-            yield Finding(FAIL, "fencing", f"{node} cannot use {device}: {reason}", f"cluster fence {device} /priv")
+            yield Finding(FAIL, "fencing", f"{node} cannot use {device}: {reason}", f"cluster fence get {device}")
     yield from reservation_findings(reachable)
     yield from disabled_device_findings(config)
     for text, remedy in order_questions(config):
@@ -160,7 +164,7 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
         )
     if len({facts["version"] for facts in reachable.values()}) > 1 or config.level < LEVEL_MAX:
         yield Finding(
-            WARNING, "system", "A rolling upgrade is incomplete.", "Upgrade all nodes, then run: cluster /upgrade"
+            WARNING, "system", "A rolling upgrade is incomplete.", "Upgrade all nodes, then run: cluster upgrade finish"
         )
 
 
@@ -173,7 +177,7 @@ def disabled_device_findings(config: Config) -> Iterator[Finding]:
                 text += f" by the devices with Order={device.order}"
             elif config.fencing_required:
                 level, text = FAIL, f"{text}, and with FencingRequired=1 its groups cannot fail over"
-            yield Finding(level, "fencing", f"{text}.", f"cluster fence {shlex.quote(device.name)} /prop Enabled=1")
+            yield Finding(level, "fencing", f"{text}.", f"cluster fence set {shlex.quote(device.name)} Enabled=1")
 
 
 def configuration_findings(

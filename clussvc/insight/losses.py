@@ -7,15 +7,15 @@ start comes from the best source that exists: the node's silence as the others m
 
 from __future__ import annotations
 
-import re
 from bisect import bisect
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from clussvc.model.missing_votes import silences_in
-from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, STOPPED_EARLIER, times_of
+from clussvc.compat import events
+from clussvc.compat.events import silences_in, times_of
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
 
@@ -30,11 +30,6 @@ SLACK_MS: Final = 2_000
 
 _SIGNS_OF_LIFE: Final = (NODE_OUTAGE, "resource.online")
 """Events that a node reports about itself while it is a member."""
-_SILENCE: Final = re.compile(r"(\d+) ms")
-_ANNOUNCED: Final = re.compile(r"exited, and|has stopped all its resources(?!, and)")
-"""A node announces these by its last will or in its heartbeats, as soon as its resources have stopped."""
-_UNMEASURED: Final = re.compile(f"{STOPPED_EARLIER}|its service (was restarted|had not cleaned up)")
-"""With these, the time in the reason counts from some moment after the loss."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,7 +102,7 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
             node = nodes[record.object]
             if node.up_ms is not None:
                 others = [each.up_ms for each in nodes.values() if each is not node and each.up_ms is not None]
-                observed = min(others, default=0) < entry.at_ms - _silence_ms(entry)
+                observed = min(others, default=0) < entry.at_ms - events.silence_ms(entry.record)
                 losses.append(_Loss(entry, node.up_ms, node.alive_cursor, observed))
                 node.unreported.append(losses[-1])
             node.up_ms = entry.at_ms if record.name == "node.up" else None
@@ -148,20 +143,15 @@ def _with_late_commit(report: _Report, reported: list[tuple[int, str]]) -> _Repo
     return replace(report, uncertainty_ms=min(duration_ms, report.uncertainty_ms + late_ms))
 
 
-def _silence_ms(entry: HistoryEntry) -> int:
-    found = _SILENCE.search(entry.record.because) if entry.record.name == "node.down" else None
-    return int(found[1]) if found else 0
-
-
 def _onset(loss: _Loss, cluster: Iterable[_Report], node_reports: Iterable[_Report]) -> Onset:
     entry, record = loss.entry, loss.entry.record
     if record.name in ("node.stopped", OWN_LOSS):
         return Onset(planned=record.name == "node.stopped")
     whole = next((each for each in cluster if _ends(each, entry) and not _ran_after(each, loss)), None)
     reports = [each for each in (loss.report, whole) if each is not None]
-    silence_ms = _silence_ms(entry)
-    announced = record.name == "node.down" and bool(_ANNOUNCED.search(record.because))
-    measured = announced or (bool(silence_ms) and not _UNMEASURED.search(record.because))
+    silence_ms = events.silence_ms(entry.record)
+    announced = events.is_announced_loss(record)
+    measured = announced or (bool(silence_ms) and not events.began_earlier(record))
     if not reports:
         return Onset(earlier_ms=silence_ms, at_least=not (measured and loss.observed), announced=announced)
     best, noticed_ms = reports[0], entry.at_ms - silence_ms

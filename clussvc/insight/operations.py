@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Set
 from dataclasses import replace
 from typing import Final
 
+from clussvc.compat.events import ends_maintenance, nodes_of_request, transient_attributes_in
 from clussvc.constraints.dependencies import all_firm_providers
 from clussvc.global_update.instances import replicas_of, resource_instances
 from clussvc.global_update.object_values import ATTRIBUTE
@@ -32,10 +33,6 @@ _VERBS: Final = {
 EVENTS: Final = tuple(_VERBS)
 ATTRIBUTES_EVENT: Final = "node.attributes"
 MAINTENANCE_EVENTS: Final = ("cluster.hold", "node.hold", "group.hold")
-_MAINTENANCE_ENDED: Final = " is no longer in maintenance mode"
-_PLACES: Final = re.compile(
-    r" (?:is moving( (?:from \S+ )?to [^:]+):|was requested to come online( on [^\s.]+)(?! nodes)\b)"
-)
 
 
 def describe_operation(entry: HistoryEntry) -> str:
@@ -43,9 +40,7 @@ def describe_operation(entry: HistoryEntry) -> str:
     record = entry.record
     if record.name == ATTRIBUTES_EVENT:
         return f"{format_time(entry.at_ms)}: {record.message}"
-    found = _PLACES.match(record.message.removeprefix(f"Group {record.object}"))
-    where = found[1] or found[2] if found else ""
-    what = f"{_VERBS[record.name]} {record.kind} {record.object}{where}"
+    what = f"{_VERBS[record.name]} {record.kind} {record.object}{nodes_of_request(record)}"
     return f"{record.author.who} {what} at {format_time(entry.at_ms)}{_reason(entry)}."
 
 
@@ -78,7 +73,7 @@ def _maintenance_periods(entries: Iterable[HistoryEntry]) -> Iterator[tuple[Hist
     begun: dict[tuple[str, str], HistoryEntry] = {}
     for entry in entries:
         key = entry.record.kind, "" if entry.record.kind == "cluster" else entry.record.object
-        if _MAINTENANCE_ENDED not in entry.record.message:
+        if not ends_maintenance(entry.record):
             begun.setdefault(key, entry)
         elif key in begun:
             yield begun.pop(key), entry
@@ -105,6 +100,6 @@ def about_attributes(entries: Iterable[HistoryEntry], names: Set[str]) -> Iterat
     for entry in entries:
         record = entry.record
         changes = tuple(each for each in record.changes if each.name.removeprefix(ATTRIBUTE) in names)
-        listed = record.message.partition(": ")[2].partition(" (")[0].removesuffix(".").split(", ")
+        listed = transient_attributes_in(record)
         if changes or (not record.changes and not names.isdisjoint(listed)):
             yield replace(entry, record=replace(record, changes=changes))

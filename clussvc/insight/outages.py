@@ -8,7 +8,6 @@ address that is online.
 
 from __future__ import annotations
 
-import re
 from bisect import bisect
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -16,12 +15,22 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Final
 
-from clussvc.global_update.undo_marks import undone_change
+from clussvc.compat.events import (
+    delay_of,
+    former_names,
+    is_link_loss,
+    is_move_after_network_failure,
+    is_noticed_at_once,
+    is_quorum_loss,
+    is_unlocated,
+    reported_late_ms,
+    silences_in,
+    undone_change,
+)
 from clussvc.groups.networks import client_network_of
 from clussvc.insight.losses import LOSSES, Onset, find_onsets
 from clussvc.model.config import Config, Resource
-from clussvc.model.missing_votes import QUORUM_LOST, silences_in
-from clussvc.model.outages.network import CUT_OFF, RECONNECTED, UNLOCATED, delay_of
+from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.reports import Severity
@@ -37,10 +46,6 @@ REPLAYED: Final = (
 )
 """The events that decide when a group was down."""
 
-_REPORTED_LATE: Final = re.compile(r"reported (\d+) s later$")
-_NOTICED_AT_ONCE: Final = re.compile(r"ended (with|by)|exited|killed|forced it to fail")
-"""Any other failure of an online resource was found by a health check, some time after it happened."""
-_NETWORK_FAILURE: Final = re.compile(r"^\S+ has lost ")
 _DELETION_MS: Final = 60_000
 """A resource that is deleted this shortly before its group counts as deleted with it."""
 _NETWORK: Final = ""
@@ -225,7 +230,7 @@ class GroupHistory:
         own = (each for (node, _), each in self._cut_off.items() if node == self.owner)
         cut = next((each for each in own if not self.online.isdisjoint(self._networks[each.record.object])), None)
         outage = outage or self.open
-        is_certain = cut is not None and not cut.record.because.startswith(UNLOCATED)
+        is_certain = cut is not None and not is_unlocated(cut.record)
         if outage is not None and outage.doubtful_ms == 0 and (is_certain or outage.missing - {_NETWORK}):
             outage.doubtful_ms = entry.at_ms
         if cut is None:
@@ -237,7 +242,7 @@ class GroupHistory:
             began_ms = max([cut_ms, *self.switched_ms[-1:], *(each.ended_ms or 0 for each in self.outages[-1:])])
             began_ms = began_ms if cut is entry else entry.at_ms
             # Only the loss of a link is reported at once. A silence is dated if its report says how long it has lasted.
-            is_dated = cut is not entry or cut_ms < cut.at_ms or "no carrier" in cut.record.because
+            is_dated = cut is not entry or cut_ms < cut.at_ms or is_link_loss(cut.record)
             onset = Onset(earlier_ms=cut.at_ms - began_ms, at_least=is_certain and not is_dated)
             outage = Outage([cut] if cut is entry else [cut, entry], onset=onset, doubtful_ms=None if is_certain else 0)
             self.outages.append(outage)
@@ -268,13 +273,12 @@ class GroupHistory:
             self._mark_down(loss, set(self.online), self._onsets[loss.cursor])
 
     def _onset_of_failure(self, record: Record) -> Onset:
-        late = _REPORTED_LATE.search(record.because)
-        late_ms = 1_000 * int(late[1]) if late else 0
+        late_ms = reported_late_ms(record)
         return Onset(
             earlier_ms=late_ms,
             # The restart is reported late too, so the resource may have been back for most of that time.
             uncertainty_ms=late_ms,
-            at_least=record.object in self.online and not _NOTICED_AT_ONCE.search(record.message),
+            at_least=record.object in self.online and not is_noticed_at_once(record),
         )
 
     def _mark_down(self, entry: HistoryEntry, resources: set[str], onset: Onset | None) -> None:
@@ -300,7 +304,7 @@ class GroupHistory:
     def _note_unrecorded_start(self, outage: Outage, loss: Outage) -> None:
         """An owner runs its groups until its lease ends, but can record nothing once the other voters are gone."""
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == self.owner)
-        reason = next((each.because for each in own if QUORUM_LOST in each.because), None)
+        reason = next((each.because for each in own if is_quorum_loss(each.because)), None)
         states = [each for each in outage.steps if each.record.name in REPLAYED and each.at_ms < loss.began_ms]
         if reason is not None and states and states[-1].record.name in _STARTING:
             recorded_ms = max(each.at_ms for each in self._entries if each.at_ms < loss.began_ms)
@@ -311,7 +315,7 @@ class GroupHistory:
     def _begin(self, entry: HistoryEntry, onset: Onset | None) -> Outage:
         if self._plan and (onset is None or entry.at_ms - onset.earlier_ms >= self._plan[0].at_ms):
             plan = self._plan[0]
-            forced = plan.record.name == "group.moving" and bool(_NETWORK_FAILURE.search(plan.record.because))
+            forced = is_move_after_network_failure(plan.record)
             later_ms = max(0, self._alive_ms - plan.at_ms) if self.outages else 0
             planned = not forced and not _follows_failure(plan.record)
             # A group that must stop first waits for its own dependents.
@@ -347,8 +351,7 @@ class EventIndex:
             kind, name = entry.record.kind, entry.record.object
             self._of[kind, "" if kind == "cluster" else name].append(entry)
             if entry.record.name.endswith(".renamed"):
-                # Only the message has the old name if the event has no author.
-                for old in re.findall(rf"^The {kind} (.*) was renamed to {re.escape(name)}\.$", entry.record.message):
+                for old in former_names(entry.record):
                     self._former[kind, name] |= {old, *self._former[kind, old]}
 
     def events_of(self, kind: str, names: Iterable[str]) -> list[HistoryEntry]:

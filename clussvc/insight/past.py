@@ -7,19 +7,25 @@ node.
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from clussvc.compat.events import (
+    delay_of,
+    is_own_refusal,
+    refusal_summary,
+    undone_change,
+    with_stall_explained,
+    without_times,
+)
 from clussvc.global_update.object_values import POSSIBLE_OWNERS, PRIVATE
-from clussvc.global_update.undo_marks import undone_change
 from clussvc.insight.causes import Suspect, likely_cause
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.insight.outages import GroupHistory, Outage
-from clussvc.model.missing_votes import describe_missing_votes, joined
-from clussvc.model.outages.network import CUT_OFF, RECONNECTED, delay_of
-from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS, without_times
+from clussvc.model.missing_votes import joined
+from clussvc.model.outages.network import CUT_OFF, RECONNECTED
+from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS
 from clussvc.model.properties import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
@@ -33,13 +39,6 @@ CHANGES_MAX: Final = 3
 STEPS_MAX: Final = 40
 MOVES_MAX: Final = 4
 SUSPENSION_ENDS: Final = ("group.resumed", "group.terminated")
-_REFUSAL: Final = re.compile(r"(.*? (?:requested|tried to) (?:[^:']|'[^']*')*): (.*?)(?: \(|\. |\.?$)")
-"""A logged refusal: the request, and the problem without its details and remedies."""
-_UNDECIDED: Final = "It is unknown whether"
-_OWN_REFUSAL: Final = re.compile(rf"{_UNDECIDED}|Node \S+ has no quorum \(")
-"""The answer to a change that the service itself proposed. Its advice is not meant for the reader of a timeline."""
-_STALLED: Final = f"it was stalled, and {describe_missing_votes({}, {})}"
-"""A stalled node reports a loss of quorum, which is only the effect of the stall."""
 
 
 def with_corrected_times(outage: Outage, lines: Iterable[LogLine]) -> Outage:
@@ -66,9 +65,9 @@ def suspension_of(outage: Outage, later: Sequence[Outage], entries: Iterable[His
 
 def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record | None = None) -> Iterator[str]:
     """Describe the cause of an outage, where the group moved, and the downtime."""
-    yield f"{format_time(outage.began_ms)}: {_plain(outage.summary)}"
+    yield f"{format_time(outage.began_ms)}: {with_stall_explained(outage.summary)}"
     yield from describe_detection(outage)
-    yield from (each for each in describe_reports(outage) if each != _plain(outage.summary))
+    yield from (each for each in describe_reports(outage) if each != with_stall_explained(outage.summary))
     if outage.cause.name == OWN_LOSS:
         node, duration = outage.cause.object, format_duration(now_ms - outage.began_ms)
         yield f"{group} has been down for {duration} so far, unless nodes that {node} cannot reach have taken it over."
@@ -84,10 +83,6 @@ def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record 
     yield from _describe_downtime(group, outage, now_ms)
     if suspension is not None:
         yield suspension.message
-
-
-def _plain(text: str) -> str:
-    return text.replace(_STALLED, "it was stalled (paused or overloaded) for so long that its lease expired")
 
 
 def _describe_moves(group: str, outage: Outage) -> list[str]:
@@ -114,9 +109,10 @@ def describe_reports(outage: Outage) -> Iterator[str]:
     is_measured = outage.cause.name == "node.down" and not outage.onset.uncertainty_ms
     for report in (each.record for each in outage.onset.reports):
         if is_measured and report.name == NODE_OUTAGE and report.message != outage.summary:
-            yield f"After its return, {report.object} reported the cause: {_plain(without_times(report.because))}."
+            cause = with_stall_explained(without_times(report.because))
+            yield f"After its return, {report.object} reported the cause: {cause}."
         else:
-            yield _plain(report.message)
+            yield with_stall_explained(report.message)
 
 
 def _describe_downtime(group: str, outage: Outage, now_ms: int) -> Iterator[str]:
@@ -153,7 +149,7 @@ def _describe_setbacks(group: str, outage: Outage) -> Iterator[str]:
     for at, each in enumerate(outage.setbacks[:MOVES_MAX]):
         was = "was planned, but was" if outage.onset.planned and not at else "was"
         when = format_time(each.began_ms) + (", before it began" if each.began_ms < outage.began_ms else "")
-        yield f"The outage {was} prolonged by a failure at {when}: {_plain(each.summary)}"
+        yield f"The outage {was} prolonged by a failure at {when}: {with_stall_explained(each.summary)}"
     for node, from_ms, to_ms in outage.unrecorded[:MOVES_MAX]:
         yield (
             f"{group} may have been online on {node} for up to {format_duration(to_ms - from_ms)} before "
@@ -174,7 +170,7 @@ def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable
     decided = {each.cursor: each for each in (*others, *outage.steps)}.values()
     steps = [(each.at_ms, each.cursor, each.record.author.who or "cluster", each.record.message) for each in decided]
     lines = [each for each in lines if each.event != OWN_LOSS or outage.cause.name != OWN_LOSS]
-    lines = [each for each in lines if not _OWN_REFUSAL.match(each.message)]
+    lines = [each for each in lines if not is_own_refusal(each.message)]
     steps += [(each.at_ms, 0, each.node, _step_text(each)) for each in lines if "cursor" not in each.fields]
     near = sorted(each for each in steps if began_ms - 1_000 <= each[0] <= last_ms)
     sentences = [f"{(at_ms - began_ms) / 1000:+z7.2f} s  {who}: {text}" for at_ms, _, who, text in near]
@@ -189,10 +185,8 @@ def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable
 def _step_text(line: LogLine) -> str:
     if line.event == "service.started":
         return "The cluster service started."
-    if line.event == "admin.refused" and (found := _REFUSAL.match(line.message)):
-        if found[2].startswith(_UNDECIDED):
-            return f"{found[1]}, and the cluster did not confirm it."
-        return f"{found[1]}, which was refused: {found[2]}."
+    if line.event == "admin.refused" and (summary := refusal_summary(line.message)):
+        return summary
     return f"{' '.join(line.message.split()).removesuffix('.')}."
 
 
@@ -316,7 +310,7 @@ def describe_change(entry: HistoryEntry, change: ValueChange, undone_by: int = 0
     sentence = f"{author.who} {what} at {format_time(entry.at_ms)}{reason}."
     if undone_by:
         return f"{sentence} Event {undone_by} has undone this."
-    return f"{sentence} Undo: cluster /undo:{entry.cursor}" if undoable and with_undo else sentence
+    return f"{sentence} Undo: cluster config undo {entry.cursor}" if undoable and with_undo else sentence
 
 
 def describe_suspect(suspect: Suspect) -> str:

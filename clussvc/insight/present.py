@@ -20,11 +20,12 @@ from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import problems_after, second_failure_problems
 from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project
 from clussvc.health.assessment import Assessment
-from clussvc.health.model import Problem, command
+from clussvc.health.model import Problem
 from clussvc.health.replication import stale_replicas
 from clussvc.model.config import Config, Group, Node, Resource, failback_window_open
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import command
 from clussvc.resources.alternatives import is_idle
 from clussvc.resources.dependency import is_blocked_by
 
@@ -63,7 +64,7 @@ def _describe_state(found: Assessment, resource: Resource) -> str:
     below = [config.resources[each] for each in resource.depends_on]
     away = {each.id: each.name for each in below if each.state is not ResourceState.ONLINE}
     if resource.state is ResourceState.OFFLINE and not resource.persistent_state:
-        return f"{_describe_stop(found, name, [resource])} To start it: {command('res', name, '/online')}"
+        return f"{_describe_stop(found, name, [resource])} To start it: {command('resource', 'start', name)}"
     if group.owned is None:
         return f"{name} is waiting, because its group {group.name} has no owner."
     if is_idle(resource):
@@ -84,7 +85,7 @@ def describe_group_problems(found: Assessment, group: Group) -> Iterator[str]:
         yield from (f"  {step}" for step in further if step not in steps)
     for each in config.instances_of(group.id) if found.is_wanted(group) and config.instances_of(group.id) else [group]:
         if not found.is_wanted(each) and (resources := list(config.resources_of(each.id))):
-            yield f"{_describe_stop(found, each.name, resources)} To start it: {command('group', each.name, '/online')}"
+            yield f"{_describe_stop(found, each.name, resources)} To start it: {command('group', 'start', each.name)}"
     for node in (node for node in config.nodes.values() if not node.paused and group.id in node.drained):
         yield from describe_delayed_returns(config, node, found.situation.now_ms, group.id)
     if group.owned is not None and group.move is None and better_owners(config, group):
@@ -104,7 +105,7 @@ def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[st
     able = [node for node, reason in obstacles.items() if not reason]
     target = next((config.node_name(node) for node in able if node not in failed), None)
     if target is None and able:
-        move = command("group", group.name, f"/moveto:{config.node_name(able[0])}")
+        move = command("group", "move", group.name, config.node_name(able[0]))
         yield f"It prefers {config.node_name(able[0])}, but {failed[able[0]]}. Fix that, then run: {move}"
         return
     if target is None:
@@ -123,7 +124,7 @@ def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[st
         reason = f"failback starts only when {nodes} joins or is resumed, which has not happened since the group left"
     else:
         reason = _failback_wait(config, group, resources, now_ms)
-    yield f"It prefers {target}, but {reason}. To fail back: {command('group', group.name, f'/moveto:{target}')}"
+    yield f"It prefers {target}, but {reason}. To fail back: {command('group', 'move', group.name, target)}"
 
 
 def _failback_wait(config: Config, group: Group, resources: list[Resource], now_ms: int) -> str:
@@ -166,7 +167,13 @@ def unsafe_shutdown(node: Node) -> str:
 
 
 def describe_shutdown(
-    config: Config, node: Node, now_ms: int, stored: Config, last_move_ms: Callable[[str], int | None] | None = None
+    config: Config,
+    node: Node,
+    now_ms: int,
+    stored: Config,
+    last_move_ms: Callable[[str], int | None] | None = None,
+    *,
+    suggest_drain: bool = True,
 ) -> Iterator[str]:
     """Explain whether a node that is up can be shut down safely.
 
@@ -178,7 +185,7 @@ def describe_shutdown(
     if reasons := list(problems_after(config, loss, now_ms)):
         yield from (unsafe_shutdown(node), *reasons)
         for name in failure_warnings(config, projection.config, now_ms, starts_only=True):
-            yield f"Move {name} elsewhere first, or fix the cause and run: {command('group', name, '/clearfailures')}"
+            yield f"Move {name} elsewhere first, or fix the cause and run: {command('group', 'clear-failures', name)}"
         return
     impact = assess(Comparison.of(config, projection))
     running = [one for one in impact.moves if one.running]
@@ -194,8 +201,8 @@ def describe_shutdown(
         yield f"These instances would stop until it is back: {listed(one.group for one in impact.stops)}."
     if needed := next(second_failure_problems(config, node, now_ms), ""):
         yield f"While it is down, a second node failure can cause an outage. {needed}"
-    if moves or (impact.stops and not node.paused):
-        yield f"Drain it first: cluster node {shlex.quote(node.name)} /pause /drain /wait"
+    if suggest_drain and (moves or (impact.stops and not node.paused)):
+        yield f"Drain it first: cluster node drain {shlex.quote(node.name)} --wait"
 
 
 def _describe_interruptions(groups: Sequence[str], last_move_ms: Callable[[str], int | None]) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterator
 
 from clussvc.global_update.instances import replicas_of
@@ -11,6 +12,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.properties import kind_of
 from clussvc.model.resources.ocf_agents import OCF_TYPE, needs_leadership, notification_problem
+from clussvc.model.suggestions import command
 from clussvc.model.user_input.known_settings import PropertyOwner
 from clussvc.resources.checkpoints import unsaved_warnings
 from clussvc.resources.mistakes import mistakes_of
@@ -25,8 +27,8 @@ def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Itera
     for owner in owners:
         for mistake in mistakes_of(config, owner):
             text = f"Property {mistake.name} of {kind_of(owner)} {owner.name}: {mistake.reason}."
-            whose = "" if owner is config else f' {kind_of(owner)} "{owner.name}"'
-            remedy = f"Correct it, or remove it: cluster{whose} /priv:{mistake.name} /usedefault"
+            unset = ("config", "unset") if owner is config else (kind_of(owner), "unset", owner.name)
+            remedy = f"Correct it, or remove it: {command(*unset, mistake.name, '--private')}"
             private = mistake.name.casefold() in map(str.casefold, owner.private)
             yield Finding(FAIL if mistake.certain else WARNING, "configuration", text, remedy if private else "")
     yield from _of_agents(config, [each for each in owners if isinstance(each, Resource) and each.type == OCF_TYPE])
@@ -45,7 +47,7 @@ def _of_agents(config: Config, agents: Collection[Resource]) -> Iterator[Finding
         if needs_leadership(resource.private) and resource.id not in promoted:
             remedy = (
                 "Keep it in a parallel group, and add a Leadership to an ordinary group: "
-                f'cluster res NAME /create /group:GROUP /type:Leadership /priv Of="{name}"'
+                f"cluster resource create NAME --group GROUP --type Leadership Of={shlex.quote(name)}"
             )
             yield Finding(WARNING, "configuration", f"{name} cannot start, because no Leadership promotes it.", remedy)
 
@@ -58,7 +60,7 @@ def _reported(config: Config, groups: Collection[GroupId]) -> Iterator[Finding]:
             continue
         if (failure := resource.reload_failure) is not None:
             name = config.resources[resource.instance_of or resource.id].name
-            remedy = f'Correct the values, or set them again to retry: cluster res "{name}" /priv NAME=VALUE'
+            remedy = f"Correct the values, or set them again to retry: {command('resource', 'set', name)} NAME=VALUE"
             yield Finding(FAIL, "groups", f"{resource.name} {failure.summary}.", remedy)
         for text in resource.active_warnings:
             level = FAIL if text in unsaved_warnings(resource).values() else WARNING

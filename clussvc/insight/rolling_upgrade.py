@@ -29,15 +29,15 @@ def _upgrade_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
     newest = max((reply.get("installed", "") for reply in answers.values()), key=_version_key)
     behind = [each for each in nodes if answers[each.name].get("runs") != newest]
     if done := [each.name for each in nodes if each.paused and each not in behind]:
-        return [f"cluster node {name} /resume" for name in done]
+        return [f"cluster node resume {name}" for name in done]
     if not behind:
-        return ["cluster /upgrade (this cannot be undone)"] if config.level < LEVEL_MAX else []
+        return ["cluster upgrade finish (this cannot be undone)"] if config.level < LEVEL_MAX else []
     node = min(behind, key=lambda each: (not each.paused, answers[each.name].get("installed") != newest))
     stays = dict(drain(config, node).stay)
     moves = [each for each in config.groups_owned_by(node.id) if each.id not in stays and each.instance_of is None]
     if not node.paused or moves:
-        answer = (each for each in describe_shutdown(config, node, now_ms, config) if "/drain" not in each)
-        return [*answer, f"cluster node {node.name} /pause /drain /wait"]
+        answer = describe_shutdown(config, node, now_ms, config, suggest_drain=False)
+        return [*answer, f"cluster node drain {node.name} --wait"]
     install = [f"On {node.name}: install {newest}"] if answers[node.name].get("installed") != newest else []
     return [*install, f"On {node.name}: systemctl restart clussvc"]
 

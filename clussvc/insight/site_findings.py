@@ -12,20 +12,20 @@ from clussvc.model.sites import SITES_LEVEL, nodes_in_site, site_names, site_of
 def site_warnings(config: Config) -> Iterator[tuple[str, str]]:
     """Yield each problem with its remedy."""
     if site_names(config) and (without := [node.name for node in config.nodes.values() if not site_of(node)]):
-        option = "/prop" if config.level >= SITES_LEVEL else "/priv"
+        option = "" if config.level >= SITES_LEVEL else " --private"
         text = f"These nodes have no site, although others have one: {', '.join(without)}."
-        yield text, f"cluster node {without[0]} {option} Site=SITE"
+        yield text, f"cluster node set {without[0]} Site=SITE{option}"
     if site := config.preferred_site:
         nodes = [config.nodes[each] for each in nodes_in_site(config, site)]
         if not nodes:
-            yield f"No node is in the cluster's preferred site {site}.", "cluster /prop PreferredSite=SITE"
+            yield f"No node is in the cluster's preferred site {site}.", "cluster config set PreferredSite=SITE"
         elif not any(node.weight for node in nodes):
             text = f"The preferred site {site} has only non-voting nodes, so it cannot win a tie."
-            yield text, f"cluster node {min(node.name for node in nodes)} /prop NodeWeight=1"
+            yield text, f"cluster node set {min(node.name for node in nodes)} NodeWeight=1"
     for group in config.groups.values():
         if group.instance_of is None and group.preferred_site and not nodes_in_site(config, group.preferred_site):
             text = f"No node is in site {group.preferred_site}, which {group.name} prefers."
-            yield text, f"cluster group {shlex.quote(group.name)} /prop PreferredSite=SITE"
+            yield text, f"cluster group set {shlex.quote(group.name)} PreferredSite=SITE"
     if voting := [node.name for node in config.nodes.values() if node.voter and not node.weight]:
         text = f"These nodes have NodeWeight=0, but the quorum still needs their votes: {', '.join(voting)}."
         yield text, "Start the other nodes, or set NodeWeight=1."

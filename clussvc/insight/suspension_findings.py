@@ -9,6 +9,7 @@ from clussvc.insight.findings import WARNING, Answers, Finding
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.resources.failures import naming_node
+from clussvc.model.suggestions import command
 
 TOPIC: Final = "suspension"
 """The node query; see :mod:`clussvc.service.queries.suspension`."""
@@ -25,7 +26,7 @@ def suspension_findings(config: Config, wanted: Collection[GroupId], answers: An
         return
     if config.level < LEVEL_MIN:
         text = f"No group can be suspended, because the functional level is below {LEVEL_MIN}."
-        yield Finding(WARNING, TOPIC, text, "Upgrade all nodes, then run: cluster /upgrade")
+        yield Finding(WARNING, TOPIC, text, "Upgrade all nodes, then run: cluster upgrade finish")
         return
     for node, answer in answers.items():
         if problem := answer.get("freezer"):
@@ -38,7 +39,7 @@ def suspension_findings(config: Config, wanted: Collection[GroupId], answers: An
             reasons[resource.group].append(f"{resource.name}: {obstacle.rstrip('.')}")
     for group, because in ((groups[each], because) for each, because in reasons.items()):
         if not group.suspend_timeout_s:
-            remedy = f'Unless that is intended: cluster group "{group.name}" /prop SuspendTimeout=60'
+            remedy = f"Unless that is intended: {command('group', 'set', group.name)} SuspendTimeout=60"
             yield Finding(WARNING, TOPIC, f"{group.name} is not suspended, because its SuspendTimeout is 0.", remedy)
         elif because:
             more = f"; and {len(because) - NAMED_MAX} more" if len(because) > NAMED_MAX else ""

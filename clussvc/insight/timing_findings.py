@@ -18,14 +18,14 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Finding]:
     if 0 < config.maximum_lease_ms < base_ms:
         reason = config.lease_because if timing.adaptive else "it applies only to the profile auto"
         text = f"The lease of {base_ms} ms exceeds MaximumLease={config.maximum_lease_ms}, because {reason}."
-        yield Finding(WARNING, "system", text, f"Change that, or run: cluster /prop MaximumLease={base_ms}")
+        yield Finding(WARNING, "system", text, f"Change that, or run: cluster config set MaximumLease={base_ms}")
     if timing.adaptive:
         because = f", because {config.lease_because}" if config.lease_because else ""
         yield Finding(PASS, "system", f"The timing profile auto uses a lease of {timing.lease_ms} ms{because}.")
         for node in config.nodes.values():
             if node.up and node.needed_lease_because and 0 < config.maximum_lease_ms <= base_ms < node.needed_lease_ms:
                 text = f"{node.name} {node.needed_lease_because}, and needs a longer lease than MaximumLease allows."
-                remedy = f"Remove the cause, or run: cluster /prop MaximumLease={node.needed_lease_ms}"
+                remedy = f"Remove the cause, or run: cluster config set MaximumLease={node.needed_lease_ms}"
                 yield Finding(WARNING, "system", text, remedy)
             elif node.up and node.needed_lease_ms == STEPS_MS[-1] and node.needed_lease_because:
                 text = f"{node.name} {node.needed_lease_because}, and the profile auto has reached its longest lease."
@@ -35,7 +35,7 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Finding]:
             f"MinimumLease={config.minimum_lease_ms} has no effect, because it applies only to the profile auto. "
             f"The lease is {timing.lease_ms} ms."
         )
-        yield Finding(WARNING, "system", text, f"Run: cluster /prop TimingProfile={config.minimum_lease_ms}ms")
+        yield Finding(WARNING, "system", text, f"Run: cluster config set TimingProfile={config.minimum_lease_ms}ms")
     tolerated_ms = tolerated_pause_ms(timing)
     for name, facts in answers.items():
         # Nodes of earlier releases do not report this.
@@ -49,5 +49,5 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Finding]:
             remedy = "Find out what paused the machine."
         elif config.level >= 2:
             setting = f"MinimumLease={lease_ms}" if timing.adaptive else f"TimingProfile={lease_ms}ms"
-            remedy = f"If that can recur, run: cluster /prop {setting}"
+            remedy = f"If that can recur, run: cluster config set {setting}"
         yield Finding(WARNING, "system", text, remedy)

@@ -98,8 +98,8 @@ def order_questions(config: Config) -> Iterator[tuple[str, str]]:
                 f" {node.name}. Up to release 0.2.0, one was enough."
             )
             remedy = (
-                "If they are fallbacks, give each its own Order with 'cluster fence NAME /prop Order=N'. If all are"
+                "If they are fallbacks, give each its own Order with 'cluster fence set NAME Order=N'. If all are"
                 " needed, as for redundant power feeds, confirm that with:"
-                f" cluster node {node.name} /priv {FENCE_TOGETHER}={shlex.quote(all_names)}"
+                f" cluster node set {node.name} --private {FENCE_TOGETHER}={shlex.quote(all_names)}"
             )
             yield warning, remedy

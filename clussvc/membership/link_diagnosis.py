@@ -79,7 +79,7 @@ def diagnose_peer(
         return LinkProblem(
             kind=TCP_ONLY,
             text=f"{label.name} is reachable on TCP port {label.port}, but its heartbeats (UDP port {label.port}) "
-            f"do not arrive at {my_name}. Run 'cluster /status' on {label.name} to see whether its service hangs or is "
+            f"do not arrive at {my_name}. Run 'cluster status' on {label.name} to see whether its service hangs or is "
             "waiting for a new Raft log; otherwise open that port in the firewalls between them",
         )
     if fault is not HealthFault.NONE:
@@ -95,14 +95,16 @@ def _key_mismatch(name: str, my_name: str, reason: str) -> LinkProblem | None:
         return LinkProblem(
             kind="different keys",
             text=f"{name} has just stopped, or it does not accept {my_name} ({reason}). If this lasts while its "
-            "service runs, they may have different keys, as after a restore to a state before 'cluster /rotatekeys'",
+            "service runs, they may have different keys, as after a restore to a state before"
+            " 'cluster certificate rotate-keys'",
         )
     if "certificate" not in reason:
         return None
     return LinkProblem(
         kind="different keys",
         text=f"{name} and {my_name} have different keys ({reason}). A node that was restored to a state before "
-        "'cluster /rotatekeys' cannot rejoin: evict it, run 'cluster node /forcecleanup' on it, and add it again",
+        "'cluster certificate rotate-keys' cannot rejoin: evict it, run 'cluster node"
+        " force-cleanup NODE' on it, and add it again",
     )
 
 
@@ -121,7 +123,7 @@ def diagnose_self(
         return LinkProblem(
             kind="lost log",
             text=f"{me.name} has lost its Raft log, and sends no heartbeats until it has a new one: run "
-            "'cluster /quorum /renewlog' on another node",
+            "'cluster quorum renew-log' on another node",
         )
     if fault is HealthFault.NONE:
         return None

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from clussvc.compat.reasons import EXCLUDED
 from clussvc.global_update.apply.members import down_voters_needed
 from clussvc.global_update.updates import ClearQuarantine, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fence_levels import is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.links.description import EXCLUDED
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX

@@ -146,6 +146,11 @@ def fields_of(text: str) -> dict[str, Any]:
     return fields | {name: _plain(value) for name, value in text.fields.items()}
 
 
+def bare_reason(because: str) -> str:
+    """Return the field ``reason`` of a message that only introduces it. Any other text is returned whole."""
+    return str(because.fields.get("reason", because)) if isinstance(because, Message) else because
+
+
 def message_to_plain(text: str) -> dict[str, Any]:
     """Return ``message`` and ``fields`` as JSON values, and ``parts`` if the message suggests a command or option."""
     plain = {"message": str(text), "fields": fields_of(text)}

@@ -5,7 +5,6 @@ The reason is stored in the event history as text and read back to explain the o
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -13,8 +12,6 @@ QUORUM_LOST: Final = "quorum was lost"
 
 _TOGETHER_MS: Final = 1_000
 """Nodes whose silences differ by no more than this are named in one clause."""
-_NAME: Final = r"[A-Za-z0-9][A-Za-z0-9_.-]*"
-_SILENT: Final = re.compile(rf"[:;] ({_NAME}(?:, {_NAME})*(?: and {_NAME})?) had not answered for (\d+\.\d) s")
 
 
 def joined(names: Sequence[str]) -> str:
@@ -31,12 +28,3 @@ def describe_missing_votes(silent_ms: Mapping[str, int], others: Mapping[str, Se
     clauses += [f"{joined(names)} {what}" for what, names in others.items() if names]
     unspecific = "no majority of the voters has acknowledged this node's recent heartbeats"
     return f"{QUORUM_LOST}: {'; '.join(clauses) or unspecific}"
-
-
-def silences_in(reason: str) -> dict[str, int]:
-    """Return the nodes that had stopped answering when quorum was lost, and for how many milliseconds."""
-    return {
-        name: round(1_000 * float(seconds))
-        for names, seconds in _SILENT.findall(reason.partition(QUORUM_LOST)[2])
-        for name in re.split(", | and ", names)
-    }

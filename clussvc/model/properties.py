@@ -125,7 +125,7 @@ def _texts(name: str, attribute: str, doc: str, *, level: int) -> PropertyDef:
 
 
 def _name(name: str = "Name") -> PropertyDef:
-    return PropertyDef(name=name, kind="S", attribute="name", read_only=True, doc="Changed by /rename.")
+    return PropertyDef(name=name, kind="S", attribute="name", read_only=True, doc="Changed by renaming.")
 
 
 _DESCRIPTION = PropertyDef(name="Description", kind="S", attribute="description", doc="A comment.")
@@ -521,7 +521,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
     _flag(
         "MaintenanceMode",
         "maintenance",
-        "1: maintenance mode; failures are ignored while the resource is online. Also set by /maint.",
+        "1: maintenance mode; failures are ignored while the resource is online.",
         level=1,
     ),
     _flag(

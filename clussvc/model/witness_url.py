@@ -133,7 +133,7 @@ def _endpoint(kind: StoreKind, url: str, path: str) -> StoreLocation:
 
 def _split(url: str) -> tuple[SplitResult, str, int | None]:
     if "@" in url.partition("?")[0]:
-        raise _refused("its URL must not contain a credential; use /secretfile:credential=FILE")
+        raise _refused("its URL must not contain a credential; use --credential-file FILE")
     try:
         parts = urlsplit(url)
         host, port = parts.hostname or "", parts.port

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc.compat.reasons import advises_forced_quorum
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportNodeFault, ReportQuorumAccess
 from clussvc.model.config import Config
@@ -42,11 +43,11 @@ class QuorumAccess:
     def disk_advice(self, name: str) -> str:
         """Describe the disk problem and its remedy, without a final period."""
         problem = f"{name} cannot use the quorum disk: {self.disk_problem}"
-        if "/forcequorum" in problem:
+        if advises_forced_quorum(problem):
             return problem
         return (
             f"{problem}. If no node can use it, stop the service on all nodes and start this one with 'clussvc run "
-            f"/forcequorum:{name}'"
+            f"--forcequorum {name}'"
         )
 
     def to_report(

@@ -145,7 +145,7 @@ class FenceTieBreaker:
         if attempt.failure:
             return (
                 f"{peer} is unreachable and could not be fenced: {attempt.failure}. {TIE_REMEDY} "
-                f"power {peer} off yourself and run 'cluster node {peer} /confirmdown' on this node"
+                f"power {peer} off yourself and run 'cluster node confirm-down {peer} --force' on this node"
             )
         if opening.ticket is not None or opening.off_ms is not None:
             return f"{peer} is unreachable, and fence device {opening.device} is powering it off"

@@ -134,7 +134,8 @@ class Farm:
         of_hosts = [problem for each in self.hosts for problem in each.problems]
         name = shlex.quote(self.resource.name)
         if not self.serving():
-            stopped = all(each.code == "nlb-host-stopped" and "nlb start" in each.next_step for each in of_hosts)
+            can_start = {host.node for host in self.hosts if host.condition is not HostCondition.SUSPENDED}
+            stopped = all(each.code == "nlb-host-stopped" and each.node in can_start for each in of_hosts)
             step = f"Start the hosts: nlb start {name}" if of_hosts and stopped else _see_hosts(name)
             return [FarmProblem(code="nlb-serves-nobody", cause=self.headline, next_step=step), *of_hosts]
         unserved = [
@@ -190,7 +191,7 @@ def _among_others(farm: Farm, host: FarmHost, mates: list[Farm], masters: str) -
         return replace(host, serves=frozenset(), serving=False, problems=(problem,))
 
     if host_warnings.SETTINGS in warnings:
-        step = f"Restart all hosts: cluster res {name} /restart"
+        step = f"Restart all hosts: cluster resource restart {name}"
         return excluded("nlb-settings-differ", ", because the serving hosts run with other settings.", step)
     if masters:
         return excluded("nlb-team-incomplete", f". {masters}", MASTER_REMEDY)
@@ -277,9 +278,9 @@ def _host_problems(
     warnings = here.warnings if here is not None else {}
     start = f"Start it: nlb start {target}"
     member = config.node_named(node)
-    online = f"Bring it online: cluster group {group} /online"
+    online = f"Bring it online: cluster group start {group}"
     if member is not None and member.paused:
-        online = f"Resume its node: cluster node {shlex.quote(node)} /resume"
+        online = f"Resume its node: cluster node resume {shlex.quote(node)}"
     known = {
         HostCondition.DRAINING: ("stopped", "accepts no new clients since a drainstop", start),
         HostCondition.STOPPED: ("stopped", "is stopped", start),
@@ -294,7 +295,7 @@ def _host_problems(
         HostCondition.FAILED: (
             "failed",
             f"has failed: {here.detail.rstrip('.') if here is not None else ''}",
-            f"Fix the cause, then retry: cluster group {group} /online",
+            f"Fix the cause, then retry: cluster group start {group}",
         ),
         HostCondition.DISCONNECTED: (
             "disconnected",

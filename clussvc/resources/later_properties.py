@@ -28,7 +28,7 @@ def level_mistakes(config: Config, resource: Resource) -> Iterator[SettingProble
     later = _SINCE_LEVEL_2.get(resource.type, "").casefold().split()
     for name, value in resource.private.items():
         if what := "it" if name.casefold() in later else _later_value(resource.type, name.casefold(), value):
-            reason = f"{what} needs functional level 2; upgrade all nodes, then run 'cluster /upgrade'"
+            reason = f"{what} needs functional level 2; upgrade all nodes, then run 'cluster upgrade finish'"
             yield SettingProblem(name=name, reason=reason)
 
 

@@ -43,7 +43,7 @@ def probe_port_mistakes(config: Config, owner: Config | Resource) -> Iterator[Se
                 yield from _taken_by_probe(config, name, _number(value), None)
     elif port := probe_port_of(owner):
         if config.level < 2:
-            reason = "it needs functional level 2; upgrade all nodes, then run 'cluster /upgrade'"
+            reason = "it needs functional level 2; upgrade all nodes, then run 'cluster upgrade finish'"
             yield SettingProblem(name=PROBE_PORT, reason=reason)
         elif user := next(_users(config, owner, port), ""):
             yield SettingProblem(name=PROBE_PORT, reason=f"port {port} is used by {user}; choose another port")

@@ -114,19 +114,19 @@ def _parser() -> argparse.ArgumentParser:
     create = commands.add_parser("create", help="make this machine the first node of a new cluster")
     _add_create_arguments(create)
     join = commands.add_parser("join", help="make this machine a node of an existing cluster")
-    join.add_argument("token", help="one-time token from 'cluster /addnodes:NAME'; - reads it from standard input")
+    join.add_argument("token", help="one-time token from 'cluster node add NAME'; - reads it from standard input")
     join.add_argument("--cluster", default="", help="join only if the cluster of the token has this name")
     join.set_defaults(run=_join)
     for command in (create, join):
         _add_node_arguments(command)
     recover = commands.add_parser("recover", help="restore a cluster from a backup after all its nodes are lost")
-    recover.add_argument("file", type=Path, help="from 'cluster /backup'")
+    recover.add_argument("file", type=Path, help="from 'cluster config backup'")
     recover.add_argument("--cluster", default="", help="recover only if the cluster in the backup has this name")
     recover.add_argument("--passphrase-file", metavar="FILE", help="the passphrase of an encrypted backup; - is stdin")
     recover.set_defaults(run=_recover)
     _add_machine_arguments(recover)
-    commands.add_parser("survey", help="internal: started by 'cluster validate /nodes'").set_defaults(run=_survey)
-    commands.add_parser("handover", help="internal: started by 'cluster node /restart'").set_defaults(run=_handover)
+    commands.add_parser("survey", help="internal: started by 'cluster validate'").set_defaults(run=_survey)
+    commands.add_parser("handover", help="internal: started by 'cluster node restart NODE'").set_defaults(run=_handover)
     release = commands.add_parser("release", help="terminate the resources that a killed service has left running")
     release.add_argument("--config", type=Path, default=DEFAULT_FILE)
     release.set_defaults(run=_release)
@@ -386,7 +386,7 @@ def _create(options: argparse.Namespace) -> int:
         for hint in examine(quorum.device).hints:
             print(f"About the quorum disk: {hint}.")
     if quorum.kind is QuorumKind.LOCAL:
-        print("No other node can join before the quorum is changed: cluster /quorum:majority")
+        print("No other node can join before the quorum is changed: cluster quorum set majority")
     if note := loopback_note(addresses):
         print(note)
     print("Start the service of this node with:")
@@ -426,10 +426,7 @@ def _recover(options: argparse.Namespace) -> int:
     from clussvc.setup.recovery import recover
 
     source = options.passphrase_file
-    try:
-        backup = read_backup(options.file.expanduser(), None if source is None else read_passphrase(source))
-    except ClusterError as error:
-        raise ClusterError(error.code, error.message.replace("/passphrasefile:", "--passphrase-file ")) from error
+    backup = read_backup(options.file.expanduser(), None if source is None else read_passphrase(source))
     if options.cluster.casefold() not in ("", backup.config.name.casefold()):
         raise ClusterError(
             "bad-backup", f"{options.file} is a backup of the cluster {backup.config.name}; nothing was changed"
@@ -438,8 +435,8 @@ def _recover(options: argparse.Namespace) -> int:
     file = recover(options.config, backup, **paths, self_fence=tuple(options.self_fence))
     print(f"This is {file.node} of {file.cluster} as of {format_time(backup.at_ms)}, with all groups offline. Next:")
     print(f"  1. Check self_fence in {options.config}, make sure that no other node is running, and start the service.")
-    print("  2. Evict the other nodes (cluster node NAME /evict), and add them again under their names.")
-    restore = f"cluster /restore:{options.file}" + f" /passphrasefile:{source}" * backup.encrypted
+    print("  2. Evict the other nodes (cluster node evict NAME), and add them again under their names.")
+    restore = f"cluster config restore {options.file}" + f" --passphrase-file {source}" * backup.encrypted
     print(f"  3. When the data is in place, restore the owners and online states: {restore}")
     if source is not None and not backup.encrypted:
         print(f"The passphrase was not used, because {options.file} is not encrypted.")

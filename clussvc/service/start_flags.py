@@ -47,7 +47,7 @@ class StartFlags:
         if self.resetquorumlog and self.forcequorum:
             raise ClusterError(
                 "switch-refused",
-                "/forcequorum needs an intact log, and /resetquorumlog is for a damaged one; give only one of them",
+                "--forcequorum needs an intact log, and --resetquorumlog is for a damaged one; give only one of them",
             )
         if self.observer_flag and (self.forcequorum or self.resetquorumlog):
             other = "forcequorum" if self.forcequorum else "resetquorumlog"
@@ -69,8 +69,8 @@ ABBREVIATIONS: Final = {
 GROUP_EVENTS: Final = frozenset({"group.online", "group.offline", "group.partially_online"})
 
 NOREPEVTLOGGING_NOTE: Final = (
-    "/norepevtlogging has no effect: service logs are never replicated, and each node builds the event history from "
-    "the replicated log. Use /nogroupinfoevtlogging or /loglevel to limit a node's service log"
+    "--norepevtlogging has no effect: service logs are never replicated, and each node builds the event history from "
+    "the replicated log. Use --nogroupinfoevtlogging or --loglevel to limit a node's service log"
 )
 
 

@@ -18,6 +18,7 @@ from clussvc import codec
 from clussvc.comms.key_ring import HISTORY_FILES
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import Flag, Message
 from clussvc.setup import age
 
 FORMAT: Final = 1
@@ -99,7 +100,9 @@ def read_backup(path: Path, passphrase: str | None = None) -> Backup:
 
 
 def _incomplete(path: Path, error: Exception) -> ClusterError:
-    message = f"{path} is not a complete backup ({error}); give a file made by 'cluster /backup'. Nothing was changed"
+    message = (
+        f"{path} is not a complete backup ({error}); give a file made by 'cluster config backup'. Nothing was changed"
+    )
     return ClusterError("bad-backup", message)
 
 
@@ -110,7 +113,11 @@ def _decrypted(path: Path, passphrase: str | None) -> bytes | None:
         if not age.is_encrypted(head):
             return None
         if passphrase is None:
-            message = f"{path} is encrypted; give its passphrase with /passphrasefile:FILE. Nothing was changed"
+            message = Message(
+                "{path} is encrypted; give its passphrase with {option}. Nothing was changed",
+                path=path,
+                option=Flag("passphrase-file"),
+            )
             raise ClusterError("passphrase-needed", message)
         if path.stat().st_size > ENCRYPTED_BYTES_MAX:
             raise ValueError("it is too large")

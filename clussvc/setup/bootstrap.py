@@ -219,7 +219,7 @@ def refuse_second_cluster(path: Path, data: Path, wanted: str = "") -> None:
             raise ClusterError(
                 "already-a-node",
                 f"this machine is already a node of the cluster{name} ({sign} exists){target};"
-                " to reset it, run 'cluster node /stop' and then 'cluster node /forcecleanup'",
+                " to reset it, run 'cluster node stop NODE' and then 'cluster node force-cleanup NODE'",
             )
 
 
@@ -292,7 +292,8 @@ def read_bootstrap(file: NodeConfig) -> Bootstrap:
         raise ClusterError(
             "birth-damaged",
             f"{path} is missing or damaged ({error}); restore it from a backup, or evict the node from another one "
-            f"('cluster node {file.node} /evict'), clean it up ('cluster node /forcecleanup'), and join again",
+            f"('cluster node evict {file.node}'), clean it up ('cluster node force-cleanup"
+            f" {file.node}'), and join again",
         ) from error
 
 

@@ -174,8 +174,9 @@ def _refuse_other_node(wanted: str, own: str) -> None:
         raise ClusterError(
             "another-node",
             f"{wanted} cannot be cleaned up from here: {whose}, and only a node itself can reach its files. Run "
-            f"'cluster node /forcecleanup' on {wanted} itself, or remove it from the cluster with 'cluster node "
-            f"{wanted} /evict'",
+            f"'cluster node force-cleanup {wanted}' on {wanted} itself, or remove it from the"
+            " cluster with 'cluster node "
+            f"evict {wanted}'",
         )
 
 
@@ -208,7 +209,7 @@ def _exclusive(plan: _Plan) -> Iterator[None]:
         raise ClusterError(
             "service-runs",
             f"the cluster service runs on this node with {plan.data}, or another cleanup does, so nothing was "
-            "removed. Stop it first: 'cluster node /stop', or 'systemctl stop clussvc' if it does not respond",
+            "removed. Stop it first: 'cluster node stop NODE', or 'systemctl stop clussvc' if it does not respond",
         ) from error
 
 
@@ -281,7 +282,7 @@ def _is_socket(path: Path) -> bool:
 
 _UNKNOWN: Final = (
     "The cluster to which this machine belonged is not known. If its other nodes still list this node, evict it from "
-    "one of them: cluster node NAME /evict."
+    "one of them: cluster node evict NAME."
 )
 
 
@@ -299,7 +300,7 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
     else:
         yield (
             f"{', '.join(others)} may still count {file.node} as a node of the cluster {file.cluster}. If so, evict "
-            f"it from one of them: cluster node {file.node} /evict."
+            f"it from one of them: cluster node evict {file.node}."
         )
         if config is not None:
             yield from _majority_warning(config, NodeId(file.node_id))
@@ -309,7 +310,7 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
         yield (
             f"The quorum disk {shown_quorum_path(config)} was not changed. The slot of {file.node} on it does not "
             "prevent another node from owning the disk"
-            + ("." if others else "; another cluster can take the disk with /force.")
+            + ("." if others else "; another cluster can take the disk with --force.")
         )
     if config.witness.configured:
         kind = "witness directory" if config.witness.path.startswith("/") else "witness"
@@ -323,7 +324,7 @@ def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
         names = ",".join(config.node_name(node) for node in sorted(others))
         yield (
             f"The vote of {config.node_name(own)} is gone, and without it {names} may have no majority. If so, and no "
-            f"witness breaks the tie, force quorum: clussvc run /forcequorum:{names}."
+            f"witness breaks the tie, force quorum: clussvc run --forcequorum {names}."
         )
 
 

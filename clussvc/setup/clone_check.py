@@ -26,7 +26,8 @@ def mark_clone(file: NodeConfig, original: str) -> str:
         write_atomically(file.data / CLONE_NAME, original.encode(), mode=0o600)
     return (
         f"this machine is a clone of {file.node}, which was found running on the machine with the MAC address "
-        f"{original}. Give this one another IP address, and run 'cluster node /forcecleanup' on it. If it is meant to "
+        f"{original}. Give this one another IP address, and run 'cluster node force-cleanup"
+        " NODE' on it. If it is meant to "
         f"replace the original, shut that down for good and delete {file.data / CLONE_NAME}"
     )
 

@@ -232,7 +232,7 @@ def _listed(file: NodeConfig, config: Config, names: tuple[str, ...]) -> tuple[N
         raise ClusterError(
             "force-refused",
             f"{file.node} is not on the list, so it must stay stopped until one of {', '.join(names)} is up again"
-            " without /forcequorum",
+            " without --forcequorum",
         )
     return listed
 

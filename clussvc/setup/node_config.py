@@ -93,7 +93,8 @@ def refuse_half_cleaned(path: Path) -> None:
         raise ClusterError(
             "cleanup-unfinished",
             "a cleanup of this node was started but not finished, so the node is unusable. Finish it with 'cluster "
-            f"node /forcecleanup' (or 'clussvc forcecleanup --config {path}'); then this machine can join a cluster",
+            f"node force-cleanup NODE' (or 'clussvc forcecleanup --config {path}'); then this"
+            " machine can join a cluster",
         )
 
 
@@ -109,8 +110,8 @@ def read_node_config(path: Path) -> NodeConfig:
     except FileNotFoundError:
         raise ClusterError(
             "node-file-missing",
-            f"{path} does not exist: this machine is not a member of a cluster. Create one with 'cluster NAME /create "
-            "/ipaddr:ADDRESS', or join one with 'cluster /join:TOKEN'",
+            f"{path} does not exist: this machine is not a member of a cluster. Create one with 'cluster create "
+            "NAME', or join one with 'cluster join TOKEN'",
         ) from None
     except OSError as error:
         raise ClusterError("node-file-bad", f"cannot read {path}: {error.strerror}") from error

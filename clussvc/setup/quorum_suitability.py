@@ -73,7 +73,7 @@ def _content(location: str, facts: DeviceFacts, device: QuorumDevice, cluster_id
             raise
         return [
             f"{location} was the quorum disk of a cluster, and {error.message}. If it still is, have a node of that"
-            " cluster start with /resetquorumlog; else use /force to overwrite it, or choose another disk."
+            " cluster start with --resetquorumlog; else use --force to overwrite it, or choose another disk."
         ]
     if block is not None and block.left:
         # Its former cluster has moved to another quorum.
@@ -84,7 +84,7 @@ def _content(location: str, facts: DeviceFacts, device: QuorumDevice, cluster_id
         # Not all data has a known signature, and iSCSI disks are not scanned for signatures.
         facts = replace(facts, signature="data")
     if facts.signature:
-        return [f"{location} holds {facts.signature}; use /force to overwrite it, or choose another disk."]
+        return [f"{location} holds {facts.signature}; use --force to overwrite it, or choose another disk."]
     return []
 
 
@@ -92,11 +92,11 @@ def _describe_owner(location: str, block: Superblock, cluster_id: str) -> str:
     if block.cluster == cluster_id:
         return (
             f"{location} is a quorum disk of this cluster, prepared for quorum generation {block.generation}. If it is "
-            "not the current one, use /force to overwrite it; otherwise choose another disk."
+            "not the current one, use --force to overwrite it; otherwise choose another disk."
         )
     return (
         f"{location} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone,"
-        " or has another quorum now, use /force to overwrite it; else choose another disk."
+        " or has another quorum now, use --force to overwrite it; else choose another disk."
     )
 
 
@@ -115,7 +115,7 @@ def _reserved(location: str, device: QuorumDevice, cluster_id: str, node: NodeId
         if _can_be_reserved(device, reservation_key(cluster_id, node, 0)):
             return []
         return [
-            f"{location} is reserved by another machine, and does not report which. If it is no longer in use, /force "
+            f"{location} is reserved by another machine, and does not report which. If it is no longer in use, --force "
             "clears the reservation; otherwise choose another disk."
         ]
     foreign = sorted(key for key in known.all if not _is_ours(key, cluster_id))
@@ -124,7 +124,7 @@ def _reserved(location: str, device: QuorumDevice, cluster_id: str, node: NodeId
     keys = ", ".join(f"{key:#x}" for key in foreign[:4]) + (" and others" if len(foreign) > 4 else "")
     what = "is reserved by" if known.holder in foreign else "is registered by"
     return [
-        f"{location} {what} another machine or cluster (key {keys}). If it is no longer in use, /force clears that; "
+        f"{location} {what} another machine or cluster (key {keys}). If it is no longer in use, --force clears that; "
         "otherwise choose another disk."
     ]
 
@@ -166,7 +166,7 @@ def _refuse_if_in_use(location: str, device: QuorumDevice, pause: Callable[[floa
         return
     raise ClusterError(
         "device-unsuitable",
-        f"{location} is in use at this moment: {_describe_activity(before, after)}. Not even /force overwrites a disk "
+        f"{location} is in use at this moment: {_describe_activity(before, after)}. Not even --force overwrites a disk "
         "that is in use; stop that cluster or program, or choose another disk",
     )
 

@@ -39,7 +39,7 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
             raise ClusterError(
                 "cluster-lives",
                 f"{other.name} is running and has a newer state than the backup. On that node, run 'cluster node "
-                f"{node.name} /evict' and 'cluster /addnodes:{node.name}'; if it has no majority, start it with "
+                f"evict {node.name}' and 'cluster node add {node.name}'; if it has no majority, start it with "
                 "--forcequorum first",
             )
     file = NodeConfig(

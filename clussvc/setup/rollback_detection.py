@@ -75,8 +75,8 @@ def refuse_outdated(file: NodeConfig) -> None:
         raise ClusterError(
             "node-outdated",
             f"{mark.read_text(errors='replace')}. It knows none of the other nodes, and would run their resources a "
-            f"second time. Evict it from one of them ('cluster node {file.node} /evict'), clean it up ('cluster node "
-            "/forcecleanup'), and join again",
+            f"second time. Evict it from one of them ('cluster node evict {file.node}'), clean it up ('cluster node "
+            f"force-cleanup {file.node}'), and join again",
         )
 
 

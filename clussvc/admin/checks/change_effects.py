@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.global_update.result import with_resources
-from clussvc.health.model import command, restart_command
+from clussvc.health.model import restart_command
 from clussvc.health.primary_address import REPLICA_TYPE, address_mismatches
 from clussvc.insight.share_overlaps import state_findings
 from clussvc.model.config import Config, Resource
@@ -16,6 +16,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import command
 from clussvc.nlb.config.properties import AGREED_PROPERTIES, RESTART_PROPERTIES
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
 from clussvc.resources.check_policy import HEALTH_CHECK, needs_trial
@@ -140,7 +141,7 @@ def _server_restart_notes(config: Config, replica: Resource, remarks: Mapping[Re
     if restarted:
         note = f"The replicas of {replica.name!r} restart automatically, one after the other, to apply {restarted}."
         if primary is not None and has_primary and not lowered:
-            switchover = command("group", config.groups[primary.group].name, "/moveto")
+            switchover = command("group", "move", config.groups[primary.group].name)
             note += f" The primary then needs a switchover: {switchover}"
         yield note
     if lowered:
@@ -165,7 +166,7 @@ def mismatch_notes(before: Config, after: Config) -> list[str]:
         remedy, old = each.remedy, before.resources.get(each.address.id)
         if old is not None and old.private.get("Address") == each.address.private["Address"]:
             wanted = each.replica.private["LeaderAddress"]
-            remedy = command("res", each.address.name, "/priv", f"Address={wanted}")
+            remedy = command("resource", "set", each.address.name, f"Address={wanted}")
         notes.append(
             f"After this change, {each.cause}. The replicas cannot reach the primary while the addresses in use "
             f"differ, and the database cannot fail over. Change both: {remedy}"

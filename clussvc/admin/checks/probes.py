@@ -18,6 +18,7 @@ from clussvc.groups.probing import Conflict
 from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
 from clussvc.model.resources.probes import PROBE_TOPIC, TAKEOVER_GUIDE, Activity, ResourceProbe
 from clussvc.model.security.redaction import Redactor
@@ -49,7 +50,8 @@ def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str
         more = f" 'cluster validate' lists {len(blocking) - SHOWN_MAX} more." if len(blocking) > SHOWN_MAX else ""
         message = f"{shown}{more} Nothing was started. {blocking[0].remedy}"
         if before.level >= 2 and all(each.adoptable for each in blocking):
-            message += "\nTo take over running services without a restart, see: cluster /adopt /whatif"
+            template = "{problem}\nTo take over running services without a restart, see: {command}"
+            message = Message(template, problem=message, command=Suggestion("config adopt --dry-run"))
         return Report(code="already-active", status=_STATUS_ALREADY_RUNNING, message=message)
     notes += [f"{each.text} {each.remedy}" for each in (*found[:SHOWN_MAX], *unprobed)]
     return None

@@ -67,9 +67,13 @@ def device_findings(access: ClusterAccess, *, may_write: bool) -> Iterator[Findi
     if may_write and not config.quorum.on_disk:
         shared = witness_problems(access, config.witness, config.witness_credential)
         problems = {node: problem or shared.get(node) or problem for node, problem in problems.items()}
-    remedy = "Make the same storage available under that name on every node, or choose another with 'cluster /quorum'."
+    remedy = (
+        "Make the same storage available under that name on every node, or choose another with 'cluster quorum set'."
+    )
     if is_store_url(config.witness.path):
-        remedy = "Let every node reach the witness, replace its credential, or choose another with 'cluster /quorum'."
+        remedy = (
+            "Let every node reach the witness, replace its credential, or choose another with 'cluster quorum set'."
+        )
     for node, problem in problems.items():
         if problem:
             yield Finding(FAIL, "quorum", f"{node} cannot use {device}: {problem}.", remedy)
@@ -89,7 +93,7 @@ def _response_findings(access: ClusterAccess, nodes: list[str]) -> Iterator[Find
     config = access.config()
     request = {"topic": "witness-time", **_witness_fields(config.witness, config.witness_credential)}
     replies = access.inquire(request, nodes) if nodes else {}
-    remedy = "Choose a closer witness, or a longer lease with 'cluster /prop TimingProfile=PROFILE'."
+    remedy = "Choose a closer witness, or a longer lease with 'cluster config set TimingProfile=PROFILE'."
     for node, reply in replies.items():
         if reply.get("trouble"):
             yield Finding(WARNING, "quorum", f"A trial decision failed on {node}: {reply['trouble']}.", remedy)

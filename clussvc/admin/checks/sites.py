@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.config import Config, Group, Node
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.properties import is_printable, kind_of
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.sites import SITE, nodes_in_site, private_site_of, site_names, site_of
@@ -57,7 +58,11 @@ def _problems(config: Config, before: PropertyOwner, after: PropertyOwner) -> It
 def _unknown_site(config: Config, site: str) -> str:
     known, problem = site_names(config), f"no node is in site {site[:SITE_LENGTH_MAX]!r}"
     if not known:
-        return f"{problem}; first give the nodes their sites: cluster node NAME /prop Site=SITE"
+        return Message(
+            "{problem}; first give the nodes their sites: {command}",
+            problem=problem,
+            command=Suggestion("node set", "NAME", "Site=SITE"),
+        )
     meant = closest_name(site, known)
     return f"{problem}; the nearest is {meant}" if meant else f"{problem}; the sites are {', '.join(known)}"
 
@@ -67,7 +72,7 @@ def _node_problems(config: Config, before: Node, after: Node) -> Iterator[Settin
     if after.site != before.site and (len(after.site) > SITE_LENGTH_MAX or not is_printable(after.site)):
         yield SettingProblem(name=SITE, reason=f"a site has at most {SITE_LENGTH_MAX} printable characters")
     if private and private != private_site_of(before) and private.casefold() != site.casefold():
-        reason = f"the common property Site={site} takes precedence over the private one; change that with /prop"
+        reason = f"the common property Site={site} takes precedence over the private one; change the common one"
         yield SettingProblem(name=SITE, reason=reason, certain=False)
     if before.site and not after.site and private:
         yield SettingProblem(name=SITE, reason=f"the private property Site={private} applies now", certain=False)

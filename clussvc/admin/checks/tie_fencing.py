@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from clussvc.compat.reasons import split_tie
 from clussvc.health.two_nodes import lost_peer, survivor_advice
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.reports import Report, bad_property
@@ -36,8 +37,8 @@ def survivor_refusal(config: Config, view: LiveView, node: Node, *, confirming: 
     elif config.fencing_breaks_ties:
         cause = f"it may not break the tie, because {peer.name} may have made changes while this node was away"
     else:
-        cause = f"neither /fence nor /confirmdown can replace the vote of {peer.name}"
-    advice = "" if "/confirmdown" in view.tie else f" {survivor_advice(config, view, peer)}"
+        cause = f"neither fencing nor a confirmation can replace the vote of {peer.name}"
+    advice = "" if split_tie(view.tie)[1] else f" {survivor_advice(config, view, peer)}"
     return Report.of(
         "no-quorum",
         5050,

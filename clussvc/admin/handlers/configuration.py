@@ -213,7 +213,7 @@ class ConfigurationHandler(Handler):
         except BadDocument as problem:
             raise Refused(bad_argument("The document cannot be applied: {problem}.", problem=problem)) from problem
         except HistoryIncomplete as problem:
-            remedy = "Apply a file that was exported at that time (cluster /apply:FILE)"
+            remedy = "Apply a file that was exported at that time (cluster config apply FILE)"
             raise Refused(
                 bad_argument(
                     "The configuration at event {cursor} cannot be restored: {problem}. {remedy}.",

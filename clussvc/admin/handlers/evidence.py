@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
+from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.insight import absences, availability, operations, past
 from clussvc.insight.causes import Suspect, likely_cause
@@ -15,8 +16,7 @@ from clussvc.insight.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.insight.outages import FARM_HEALTH, GroupHistory, Outage, client_networks, farm_outages, with_former_names
 from clussvc.insight.timeline import TimelineRow, timeline_rows
 from clussvc.model.config import Group, Node
-from clussvc.model.missing_votes import QUORUM_LOST
-from clussvc.model.outages.node import NODE_OUTAGE, without_times
+from clussvc.model.outages.node import NODE_OUTAGE
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time, parse_log_lines
@@ -220,7 +220,7 @@ class EvidenceCollector:
             return first or [f"This node's event history has no events of {name} up to that time."]
         back = [each for each in events if each.record.name == "node.up" and each.cursor > loss.steps[0].cursor]
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == name)
-        lost_quorum = any(QUORUM_LOST in each.because for each in own)
+        lost_quorum = any(is_quorum_loss(each.because) for each in own)
         from_log, missing = [], absences.describe_missing_nodes(loss, known) if lost_quorum else []
         if loss.cause.name in ("node.down", "node.up") and not loss.onset.planned:
             logs = self._logs_around(loss)

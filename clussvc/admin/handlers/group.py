@@ -31,7 +31,7 @@ from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.failback import failback_despite_request
-from clussvc.groups.planning.rebalance import REBALANCE_PREFIX, rebalance
+from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.suspended import suspension_sentence
@@ -40,7 +40,7 @@ from clussvc.health.observed import is_current, observed
 from clussvc.health.report import group_report, problem_rows
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
-from clussvc.model.messages import Message
+from clussvc.model.messages import Message, bare_reason
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.states import MoveCause
 from clussvc.resources.checkpoints import unsaved_warnings
@@ -241,7 +241,7 @@ class GroupHandler(Handler):
                 "group": group.name,
                 "source": config.node_name(group.owned),
                 "target": config.node_name(move.to),
-                "because": move.because.removeprefix(REBALANCE_PREFIX),
+                "because": bare_reason(move.because),
             }
 
         return [(row(each), each) for each in rebalance(config, now_ms=time.time_ns() // 1_000_000)]

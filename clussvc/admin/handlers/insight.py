@@ -27,7 +27,6 @@ from clussvc.global_update.instances import with_replica_groups
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.groups.reporting.suspended import suspension_sentence
 from clussvc.health.link_problems import indispensable_nodes, link_obstacle
-from clussvc.health.model import command
 from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.health.report import cluster_report
 from clussvc.insight import findings, operations, past, patterns, present
@@ -48,6 +47,7 @@ from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import command
 from clussvc.model.tags import tag_of
 
 if TYPE_CHECKING:

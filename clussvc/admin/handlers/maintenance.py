@@ -58,7 +58,9 @@ class UpkeepHandler(ConsoleAccess):
     @makes(api.upkeep.hold)
     def hold(self, kind: str, name: str, seconds: int) -> Update:
         if kind not in ("cluster", "node", "group") or not 0 <= seconds <= MAINTENANCE_S_MAX:
-            raise Refused(bad_argument("/hold applies to the cluster, a node or a group, for at most 7 days."))
+            raise Refused(
+                bad_argument("Maintenance mode applies to the cluster, a node or a group, for at most 7 days.")
+            )
         target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
         if not seconds and maintenance_key(target) not in self.config.holds:
             self.notes.append(NOT_IN_MAINTENANCE.format(kind=kind, name=target.name))

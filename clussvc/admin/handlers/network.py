@@ -127,7 +127,7 @@ class NetInterfaceHandler(Handler):
         self, node: str | None, network: str | None, kind: str, assigned: list[Assigned], reset: list[str]
     ) -> Update:
         if not node or not network or not self.matching_interfaces(node, network):
-            raise Refused(bad_argument("Select one interface with /node and /network; 'cluster netint' lists them."))
+            raise Refused(bad_argument("Select one interface by naming both its node and its network."))
         owner, prefix = self.node(node), self._prefix(network, kind)
         named = [replace(one, name=prefix + one.name) for one in assigned]
         changes = private_changes_of(owner, named, [prefix + name for name in reset])

@@ -9,6 +9,7 @@ from clussvc.admin.document.layout import PARAMETERS, RESOURCES
 from clussvc.codec import to_plain
 from clussvc.model.config import Config
 from clussvc.model.resources.state_properties import file_may_set
+from clussvc.model.suggestions import command
 
 
 def ignored_values(config: Config, document: Mapping[str, Any]) -> Iterator[str]:
@@ -24,5 +25,5 @@ def ignored_values(config: Config, document: Mapping[str, Any]) -> Iterator[str]
                 if not file_may_set(resource.type, key, present) and str(value) != str(to_plain(present)):
                     yield (
                         f"{key} of resource {name!r} was not applied, because the resource maintains it."
-                        f' To change it anyway: cluster res "{name}" /priv {key}=VALUE'
+                        f" To change it anyway: {command('resource', 'set', name)} {key}=VALUE"
                     )

@@ -104,7 +104,7 @@ def kept_objects(config: Config, document: Plain) -> Iterator[str]:
         more = f" and {len(kept) - KEPT_SHOWN_MAX} more" if kept[KEPT_SHOWN_MAX:] else ""
         yield (
             f"The restore keeps what is not in the backup: {', '.join(kept[:KEPT_SHOWN_MAX])}{more}. "
-            "With /prune it deletes that."
+            "With --prune it deletes that."
         )
 
 

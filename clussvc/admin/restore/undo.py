@@ -16,6 +16,7 @@ from clussvc.admin.document.layout import WISH
 from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.codec import to_plain
+from clussvc.compat.events import UNDO_CAUSE, undone_change
 from clussvc.constraints.dependencies import KINDS
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
 from clussvc.global_update.object_values import (
@@ -29,7 +30,6 @@ from clussvc.global_update.object_values import (
     config_objects,
     values_of,
 )
-from clussvc.global_update.undo_marks import UNDO_CAUSE, undone_change
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.messages import Listed, Message
 from clussvc.model.properties import find_property

@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import Plain, encoded
+from clussvc.compat.events import undone_change
 from clussvc.global_update.object_values import alternatives_of
 from clussvc.global_update.secret_values import shown_quorum_path
-from clussvc.global_update.undo_marks import undone_change
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
 from clussvc.groups.reporting.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.health.link_problems import is_excluded

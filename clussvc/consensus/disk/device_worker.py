@@ -42,7 +42,7 @@ _SAME_DISK = (
     "Make sure that every node finds the same disk under that name, or set 'quorum_device' in this node's "
     "configuration file"
 )
-_FORCE_QUORUM = "force quorum with 'clussvc run /forcequorum:NODE,...'"
+_FORCE_QUORUM = "force quorum with 'clussvc run --forcequorum NODE,...'"
 
 
 class DeviceWorker:
@@ -194,7 +194,7 @@ def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> Non
             "device-unsuitable",
             f"{where} but of cluster {block.cluster_name!r}. {_SAME_DISK}. If that cluster has taken over the disk, "
             f"{_FORCE_QUORUM}; if this machine should join that cluster, clean it up first with 'cluster node "
-            "/forcecleanup'",
+            "force-cleanup NODE'",
         )
     if f"{block.disk:016x}" != quorum.disk:
         if block.generation < quorum.generation:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.compat.events import is_heartbeat_timeout
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import dependents
 from clussvc.global_update.apply.fencing import end_pending_fence
@@ -340,7 +341,7 @@ def _declare_down(
         down = replace(down, down_ms=at_ms, stopped=stopped, unfence_failure="")
     cause = MoveCause.NODE_STOPPING if stopped else MoveCause.NODE_DOWN
     verb = "was stopped" if stopped else "went down"
-    is_late = "no heartbeat" in because and config.follows_outage(at_ms)
+    is_late = is_heartbeat_timeout(because) and config.follows_outage(at_ms)
     earlier = " Quorum had only just returned, so it may have failed much earlier." if is_late else ""
     may_return = silent and not quarantine_events
     if not may_return:

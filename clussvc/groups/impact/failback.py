@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
+from clussvc.compat.reasons import failback_reason
 from clussvc.groups.impact.values import Caution
-from clussvc.groups.planning.failover_policy import FAILBACK_PREFIX, better_owners, failback_is_pending
+from clussvc.groups.planning.failover_policy import better_owners, failback_is_pending
 from clussvc.model.config import Config, Group
 from clussvc.model.sites import preferred_nodes
+from clussvc.model.suggestions import command
 
 
 def failback_cautions(before: Config, after: Config) -> Iterator[Caution]:
@@ -20,8 +21,7 @@ def failback_cautions(before: Config, after: Config) -> Iterator[Caution]:
         node = after.node_name(group.owned)
         is_new_policy = not former.auto_failback or preferred_nodes(before, former) != preferred_nodes(after, group)
         if group.owned != former.owned:
-            if group.placed_because.startswith(FAILBACK_PREFIX):
-                because = group.placed_because.removeprefix(FAILBACK_PREFIX)
+            if because := failback_reason(group.placed_because):
                 yield Caution(code="failback", text=f"Group {group.name} would fail back to {node}: {because}.")
         elif is_new_policy and (outlook := _outlook(after, group)):
             if preferred_nodes(after, group) and not group.moved_by_hand and not failback_is_pending(group):
@@ -35,7 +35,7 @@ def failback_despite_request(config: Config, group: Group) -> list[str]:
         return []
     return [
         f"This does not keep {group.name} on {config.node_name(group.owned)}. {_outlook(config, group)} To prevent "
-        f"that, turn failback off: {shlex.join(('cluster', 'group', group.name, '/prop', 'AutoFailbackType=0'))}"
+        f"that, turn failback off: {command('group', 'set', group.name, 'AutoFailbackType=0')}"
     ]
 
 

@@ -22,6 +22,7 @@ from clussvc.groups.planning.optional_moves import Purpose, target_obstacle
 from clussvc.groups.planning.placement import Choice, choose_target
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.messages import Message
 from clussvc.model.states import MoveCause
 from clussvc.model.view import NodeUptime
 
@@ -143,13 +144,13 @@ class Draft:
         )
 
     def move_together(
-        self, members: Sequence[Group], to: NodeId, cause: MoveCause, because: str, *, prefix: str = ""
+        self, members: Sequence[Group], to: NodeId, cause: MoveCause, because: str, *, template: str = "{reason}"
     ) -> None:
         """Decide to move the first group, and the others with it. Their own moves reserve their room."""
-        self.move(members[0], to, cause, prefix + because)
+        self.move(members[0], to, cause, Message(template, reason=because))
         for member in members[1:]:
             if follows_by_itself(members, member) or member.move is not None or member.released:
                 self.outlook.put(member, to)
                 self.moved.add(member.id)
             else:
-                self.move(member, to, cause, f"{prefix}it must run together with {members[0].name}")
+                self.move(member, to, cause, Message(template, reason=f"it must run together with {members[0].name}"))

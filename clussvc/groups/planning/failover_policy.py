@@ -20,6 +20,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
+from clussvc.compat.reasons import FAILBACK_PREFIX
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.groups.planning.constraints.colocation import is_held, with_followers
 from clussvc.groups.planning.constraints.damping import unstable_ms
@@ -99,10 +100,6 @@ def next_opening_ms(config: Config, group: Group, now_ms: int) -> int:
         if local_hour(config, at_ms) == group.failback_window_start_h:
             return at_ms
     raise AssertionError(group.failback_window_start_h)
-
-
-FAILBACK_PREFIX = "failback: "
-"""The beginning of the reason for a failback move."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -55,8 +55,6 @@ from clussvc.resources.alternatives import permits_group
 from clussvc.resources.known_types import is_type_missing
 from clussvc.resources.replicas.sync_set import out_of_sync_reason
 
-NO_CANDIDATE = "no node can take it: "
-"""How the reason begins if every node is rejected."""
 RELATED_FAILURES_MS = 300_000
 """Failures this close to the latest one count as the same incident, even if the resource was online in between. A
 resource may start on every node and fail its health check only later.

@@ -6,6 +6,7 @@ A group moves at most once, displaces nothing, and takes its firm local dependen
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from typing import Final
 
 from clussvc.constraints.dependencies import named
 from clussvc.global_update.updates import MoveGroup
@@ -19,8 +20,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resources.alternatives import is_idle
 
-REBALANCE_PREFIX = "rebalance: "
-"""The beginning of the reason for these moves."""
+_REASON: Final = "rebalance: {reason}"
 
 Improvement = tuple[str, Iterable[NodeId]]
 """Why a group should leave its owner, and the nodes that would be better."""
@@ -49,7 +49,7 @@ def _try_rule(draft: Draft, group: Group, rule: Callable[[Draft, Group, NodeId],
         return
     if (target := voluntary_target(draft, group, found[1], Purpose.BALANCE)) is not None:
         members = with_followers(draft.outlook, group)
-        draft.move_together(members, target, MoveCause.FAILBACK, found[0], prefix=REBALANCE_PREFIX)
+        draft.move_together(members, target, MoveCause.FAILBACK, found[0], template=_REASON)
 
 
 def _prefers_another_node(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:

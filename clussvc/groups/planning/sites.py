@@ -6,13 +6,13 @@ the instances of a parallel group, which are meant to be spread.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Collection, Iterable
 
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.sites import nodes_in_site, preferred_site_of, same_site, site_names, site_of
 from clussvc.model.states import MoveCause
+from clussvc.model.suggestions import command
 
 _MANUAL = "SiteFailover is manual"
 _BEST_POSSIBLE = (MoveCause.FIRST_PLACEMENT, MoveCause.FAILBACK, MoveCause.ADMIN)
@@ -49,7 +49,7 @@ def manual_move_command(config: Config, group: Group, able: Iterable[NodeId]) ->
     """Return the command that moves the group to the first of these nodes that only its SiteFailover rules out."""
     for node in able:
         if site_obstacle(config, group, node) is not None:
-            return shlex.join(("cluster", "group", group.name, f"/moveto:{config.node_name(node)}"))
+            return command("group", "move", group.name, config.node_name(node))
     return ""
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from clussvc.compat.reasons import in_past_tense
 from clussvc.global_update.instances import possible_nodes
 from clussvc.global_update.updates import AssignGroup
 from clussvc.groups.networks import failed_network_nodes
@@ -95,11 +96,7 @@ def _owner(config: Config, group: Group) -> str:
 
 
 def _because(group: Group) -> str:
-    reason = group.released_because if group.released else group.placed_because
-    who, moved, rest = reason.partition(" moved it")
-    if moved and " " not in who:  # The name of an account must keep its case.
-        reason = f"it was moved by {who}{rest}"
-    reason = reason.replace("an administrator brings it online", "an administrator brought it online")
+    reason = in_past_tense(group.released_because if group.released else group.placed_because)
     if not reason:
         return ""
     return f"Reason at the time of its {'release' if group.released else 'placement'}: {reason}."

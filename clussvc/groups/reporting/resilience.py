@@ -13,7 +13,6 @@ from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.networks import client_network_of
-from clussvc.groups.planning.placement import NO_CANDIDATE
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.membership.connectivity import interface_states
@@ -24,7 +23,7 @@ from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
 from clussvc.resources.farm_state import farms
 
-NO_SITES = "No node has a site. Set one with: cluster node NAME /prop Site=NAME"
+NO_SITES = "No node has a site. Set one with: cluster node set NAME Site=NAME"
 VALID_S = 60.0
 """Lifetime of a cached result. Failover periods and failback windows can change the result without a configuration
 change.
@@ -195,7 +194,7 @@ def _placement_problems(config: Config, projection: Projection) -> Iterator[str]
             reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
             yield f"no node could take {reason}"
         elif group.id in projection.blocked and may_be_running(config, group) and _loses_service(projection, group):
-            yield f"{group.name} would stop: {projection.blocked[group.id].removeprefix(NO_CANDIDATE)}."
+            yield f"{group.name} would stop: {projection.blocked[group.id]}."
     for doubt in readiness_warnings(config, projection.config):
         moved = (each for each in config.groups.values() if doubt.startswith(f"{each.name}: "))
         if any(one.persistent_state for each in moved for one in config.resources_of(each.id)):

@@ -158,7 +158,7 @@ def _placement_reason(config: Config, group: Group, resources: Iterable[Resource
     if group.released:
         wait = describe_wait(config, group)
         if wait and any(check_can_own(config, group, node) is None for node in config.nodes):
-            return f"{group.released_because}; {wait}, or until it is moved with /moveto"
+            return f"{group.released_because}; {wait}, or until it is moved by hand"
         return group.released_because
     if group.move is None and group.failover is None:
         return group.placed_because

@@ -8,7 +8,7 @@ from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.groups.planning.failover_delay import describe_wait
-from clussvc.groups.planning.placement import NO_CANDIDATE, rejection
+from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId
@@ -48,7 +48,7 @@ def _planned_waits(config: Config, now_ms: int) -> dict[GroupId, Wait]:
         planned = plan(config, now_ms=now_ms)
         found = {key: Wait(because=text, blocked=False) for key, text in planned.waiting.items()}
         for each in planned.blocked:
-            found.setdefault(each.group, Wait(because=each.because.removeprefix(NO_CANDIDATE), blocked=True))
+            found.setdefault(each.group, Wait(because=each.because, blocked=True))
         known = _last = config, now_ms, found
     return known[2]
 

@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import assert_never
 
+from clussvc.compat.conditional import conditional
 from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.instances import resource_instances
@@ -35,10 +36,8 @@ from clussvc.groups.planning.drain import describe_delayed_returns, resume
 from clussvc.groups.planning.failover_delay import describe_delay
 from clussvc.groups.planning.failover_policy import failback
 from clussvc.groups.planning.hosting import Hosting
-from clussvc.groups.planning.placement import NO_CANDIDATE
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
-from clussvc.groups.reporting.conditional import conditional
 from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.regroup import next_eviction
@@ -256,10 +255,7 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         steps=(*simulation.steps, *_failover_delays(config, hypothesis)),
         changes=changes,
         unchanged=_count(config) - len(changes),
-        blocked=tuple(
-            f"{simulation.config.groups[one.group].name}: {one.because.removeprefix(NO_CANDIDATE)}."
-            for one in final.blocked
-        ),
+        blocked=tuple(f"{simulation.config.groups[one.group].name}: {one.because}." for one in final.blocked),
         later=tuple(_pending_failbacks(simulation.config, now_ms)) if final.next_ms is not None else (),
         doubts=tuple(readiness_warnings(config, simulation.config)),
         failed_before=tuple(failure_warnings(config, simulation.config, now_ms).values()),

@@ -69,5 +69,5 @@ def _lease_advice(config: Config, gap_ms: int | None) -> str:
             if config.level < 2:
                 return ", or choose a slower timing profile."
             setting = f"MinimumLease={lease_ms}" if config.timing.adaptive else f"TimingProfile={lease_ms}ms"
-            return f", or accept slower failovers: cluster /prop {setting}"
+            return f", or accept slower failovers: cluster config set {setting}"
     return "."

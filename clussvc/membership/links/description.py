@@ -15,8 +15,6 @@ from clussvc.model.view import Channel, LinkFault
 CLAUSES_MAX: Final = 4
 NAMES_MAX: Final = 5
 
-EXCLUDED: Final = "it was excluded, because "
-"""Part of ``Node.down_because`` after an exclusion. Functional levels 1 and 2 have no field for that."""
 RECOVERED: Final = "A link fault has ended"
 """The start of the event about the end of a fault."""
 

@@ -6,7 +6,6 @@ when it has lasted. The reason of each event therefore says how much earlier the
 
 from __future__ import annotations
 
-import re
 from typing import Final
 
 CUT_OFF: Final = "network.cut-off"
@@ -17,15 +16,7 @@ PINGS_WORK: Final = "it reaches no other node there, although no ping target is 
 UNLOCATED: Final = (ONE_PEER, PINGS_WORK)
 """The reasons with which clients may still have reached the node. Stored events are matched against these texts."""
 
-_DELAY: Final = re.compile(r" \(since (\d+) ms\)$")
-
 
 def with_delay(because: str, delay_ms: int) -> str:
     """Return the reason of an event that is recorded this long after the change. The format must not change."""
     return f"{because} (since {delay_ms} ms)" if delay_ms else because
-
-
-def delay_of(because: str) -> int:
-    """Return how long before the event the change happened, or 0 if the reason does not say."""
-    found = _DELAY.search(because)
-    return int(found[1]) if found else 0

@@ -6,7 +6,6 @@ and the events ``node.outage`` and ``cluster.outage`` give its real duration.
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import Final
 
@@ -22,8 +21,6 @@ STOPPED_EARLIER: Final = "; it may have been out of service for longer"
 """Ends the reason of ``node.down`` if the silence did not begin while the node was known to serve. Stored events are
 matched against this text.
 """
-
-_TIMES: Final = re.compile(r" \(duration (\d+) ms, uncertainty (\d+) ms\)$")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,14 +38,3 @@ class OpenOutage:
 def with_times(because: str, duration_ms: int, uncertainty_ms: int) -> str:
     """Return the reason of an outage event. It ends with the exact times, in a format that must not change."""
     return f"{because} (duration {duration_ms} ms, uncertainty {uncertainty_ms} ms)"
-
-
-def without_times(because: str) -> str:
-    """Return the reason of an outage event without its times."""
-    return _TIMES.sub("", because)
-
-
-def times_of(because: str) -> tuple[int, int] | None:
-    """Return the duration and the uncertainty from the reason of an outage event."""
-    found = _TIMES.search(because)
-    return (int(found[1]), int(found[2])) if found else None

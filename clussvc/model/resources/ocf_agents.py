@@ -31,7 +31,7 @@ RANKED_BY_POSITION: Final = "mariadb"
 _UNTESTED: Final = "its replication has not been tested without Pacemaker"
 
 _PACEMAKER_ONLY: Final[Mapping[str, str]] = {
-    "ClusterMon": "it shows the state of Pacemaker; use 'cluster group' for the state of this cluster",
+    "ClusterMon": "it shows the state of Pacemaker; use 'cluster group list' for the state of this cluster",
     "NodeUtilization": "it reports node capacity to Pacemaker; set the node property Limits instead",
     "clvm": "it needs the lock manager of Corosync",
     "controld": "it is the lock manager of Corosync",

@@ -91,7 +91,9 @@ def relay_of(server: str, settings: Settings) -> MailRelay:
     if user and security == "none":
         raise ValueError(UNENCRYPTED_LOGIN)
     if user and not password:
-        raise ValueError("NotifyMailUser has no password; set it with cluster /secretfile:NotifyMailPassword=FILE")
+        raise ValueError(
+            "NotifyMailUser has no password; set it with cluster notification set --secret-file NotifyMailPassword=FILE"
+        )
     if password and not user:
         raise ValueError("NotifyMailPassword has no user; set NotifyMailUser, or remove the password")
     return MailRelay(

@@ -179,7 +179,10 @@ def _login_problems(config: Config, name: str) -> Iterator[SettingProblem]:
     if user and security.casefold() == "none" and name != "NotifyMailPassword":
         yield SettingProblem(name=name, reason=channel_settings.UNENCRYPTED_LOGIN)
     elif name == "NotifyMailUser" and user and not password:
-        reason = "no mail is sent until its password is set too: cluster /secretfile:NotifyMailPassword=FILE"
+        reason = (
+            "no mail is sent until its password is set too: cluster notification set"
+            " --secret-file NotifyMailPassword=FILE"
+        )
         yield SettingProblem(name=name, reason=reason, certain=False)
     elif name == "NotifyMailPassword" and password and not user:
         yield SettingProblem(name=name, reason="no mail is sent until NotifyMailUser is set too", certain=False)
@@ -196,7 +199,7 @@ def _name_problems(kind: str, name: str) -> Iterator[SettingProblem]:
     common = find_property(kind, name)
     elsewhere = [other for other, names in SETTINGS.items() if name.casefold() in map(str.casefold, names)]
     if common is not None and not common.read_only:
-        reason = f"it has no effect as a private property; set the common property with /prop {common.name}=..."
+        reason = f"it has no effect as a private property; set the common property {common.name}"
         yield SettingProblem(name=name, reason=reason, certain=kind != "resource" and common.name != "Description")
     elif kind == "resource":
         return

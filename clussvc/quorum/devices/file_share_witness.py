@@ -121,7 +121,7 @@ class FileShareWitness:
                 "witness-damaged",
                 f"{self._directory.parent} was restored from a copy and has decided one tie in two ways, so both "
                 "halves may be running (split brain); stop one of them, and set the witness again with 'cluster "
-                "/quorum /witness:PATH'",
+                "quorum set-witness PATH'",
             )
         return True
 
@@ -207,7 +207,7 @@ def prepare(
     if not where.is_dir():
         raise ClusterError("witness-refused", f"{path} is not a directory on this node; mount the share first")
     if not force and (reason := not_independent_reason(path, nodes)):
-        raise ClusterError("witness-refused", f"{path} {reason}; choose another share, or use /force to accept it")
+        raise ClusterError("witness-refused", f"{path} {reason}; choose another share, or use --force to accept it")
     witness = Witness(path=path, token=token)
     try:
         directory = where / DIRECTORY

@@ -88,7 +88,7 @@ class SlotAccess:
                 "device-unsuitable",
                 "the quorum disk was reinitialized for another cluster or quorum. Start any other node, from which "
                 f"this one learns the current quorum; if there is none, {FORCE_QUORUM_HINT}. To remove this node from "
-                "its cluster, run 'cluster node /forcecleanup'",
+                "its cluster, run 'cluster node force-cleanup NODE'",
             )
         data = data[FIRST_SLOT_SECTOR * SECTOR_BYTES :]
         copies = layout.decode_copies(data, self._node, self._block.disk)

@@ -170,7 +170,7 @@ class DiskLogWriter:
             raise ClusterError(
                 "quorum-full",
                 f"the configuration has {len(snapshot)} bytes and does not fit on the quorum disk; choose a larger "
-                "disk with 'cluster /quorum /path:PATH'",
+                "disk with 'cluster quorum set disk --path PATH'",
             )
         start = layout.area_start(self._block, area)
         padded = snapshot.ljust(location.log_start * SECTOR_BYTES, b"\0")

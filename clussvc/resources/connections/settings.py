@@ -25,7 +25,7 @@ def reset_mistakes(config: Config, resource: Resource) -> Iterator[SettingProble
         return
     group = config.groups.get(resource.group)
     if config.level < LEVEL:
-        reason = "it needs functional level 2; upgrade all nodes, then run 'cluster /upgrade'"
+        reason = "it needs functional level 2; upgrade all nodes, then run 'cluster upgrade finish'"
         yield SettingProblem(name=RESET_CONNECTIONS, reason=reason)
     elif group is not None and group.parallel and resets_connections(resource):
         reason = "it has no effect in a parallel group, whose addresses do not fail over; set it to 0"

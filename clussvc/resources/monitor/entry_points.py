@@ -154,7 +154,7 @@ class EntryPoints:
         raise ClusterError(
             "runs-already",
             "the service is already running outside the cluster and cannot be stopped: stop it and disable its start "
-            f"at boot, or let the cluster adopt it with /priv {ADOPTS}=1",
+            f"at boot, or let the cluster adopt it with the private property {ADOPTS}=1",
         )
 
     def offline(self, slot: ResourceSlot) -> None:

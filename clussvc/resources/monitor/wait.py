@@ -7,6 +7,7 @@ from typing import Final, TypeVar
 
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import Message
 from clussvc.resources.sdk.errors import describe_error
 
 PERMANENT_ERRORS: Final = frozenset(
@@ -33,7 +34,7 @@ def poll_until_true(
     """
     started_ms = reported_ms = monotonic_ms()
     while True:
-        last = ""
+        last = last_error = ""
         try:
             answer = condition()
             if answer:
@@ -44,12 +45,15 @@ def poll_until_true(
         except Exception as error:
             if isinstance(error, ClusterError) and error.code in PERMANENT_ERRORS:
                 raise
-            last = f"the last error was: {describe_error(error)}"
+            last_error = describe_error(error)
+            last = f"the last error was: {last_error}"
         now_ms = monotonic_ms()
         if now_ms - started_ms + every_ms > limit_ms and not is_advancing():
             name = getattr(condition, "__name__", "<lambda>")
             what = "the condition" if name == "<lambda>" else name
-            raise ClusterError("not-in-time", f"{what} was not true within {limit_ms / 1000:g} s; {last}")
+            template = "{what} was not true within {limit_s:g} s; {last}"
+            message = Message(template, what=what, limit_s=limit_ms / 1000, last=last, last_error=last_error)
+            raise ClusterError("not-in-time", message)
         if now_ms - reported_ms >= busy_every_ms:
             reported_ms = now_ms
             still_busy()

@@ -8,6 +8,7 @@ from typing import cast
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec, ResourceSpec
+from clussvc.model.suggestions import command
 from clussvc.resources.sdk.property_bag import PropertyView
 
 
@@ -41,6 +42,6 @@ def provider_in(spec: ResourceSpec, type_name: str) -> ProviderHandle:
         raise ClusterError(
             "no-provider",
             f"{spec.name!r} depends on no resource of type {type_name}, directly or through others:"
-            f' add one with cluster res "{spec.name}" /adddep:NAME',
+            f" add one with {command('resource', 'add-dependency', spec.name)} NAME",
         )
     return found[0]

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Callable
 from typing import Final, Generic, TypeVar
 
@@ -15,6 +14,7 @@ import msgspec
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.switchover import FinalPosition, PrimaryView, ReplicaReport, ReplicaView, encode_record
+from clussvc.model.suggestions import command
 from clussvc.resources.types.base import CANNOT_ASK, Resource
 from clussvc.resources.types.ocf import service_client
 from clussvc.resources.types.ocf.service_link import ServiceLink
@@ -76,7 +76,7 @@ def require_current_data(resource: Resource, limit_ms: int) -> None:
 
 def refused_promotion(resource: Resource, reason: str) -> ClusterError:
     """Return the error for a replica whose data may be stale."""
-    force = shlex.join(["cluster", "res", resource.name, f"/forceleader:{resource.node_name}"])
+    force = command("resource", "promote", resource.name, resource.node_name)
     remedy = f"Bring back a node with current data, or accept the loss of data with: {force}"
     return ClusterError("not-a-candidate", f"{reason}. {remedy}")
 

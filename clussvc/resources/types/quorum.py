@@ -65,7 +65,7 @@ class QuorumType(ResourceType):
         """Refuse, because a quorum type cannot run in a group."""
         raise ClusterError(
             "not-supported",
-            f"{self.info.name} is a quorum type and cannot run in a group: select it with cluster /quorum",
+            f"{self.info.name} is a quorum type and cannot run in a group: select it with cluster quorum set",
         )
 
     def offline(self) -> None:

@@ -98,7 +98,8 @@ class CertificateManager:
         for whose, end in self.expiry_dates().items():
             if end - today() < WARN_BELOW:
                 reason = (
-                    problem or "it is renewed once every node runs this release and 'cluster /upgrade' has been run"
+                    problem
+                    or "it is renewed once every node runs this release and 'cluster upgrade finish' has been run"
                 )
                 self._warn(f"the certificate of the {whose} expires on {end:%Y-%m-%d}: {reason}")
 

@@ -15,7 +15,7 @@ from clussvc.membership.key_rotation import STEPS
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_config import NodeConfig
 
-UNFINISHED: Final = "a key rotation is not finished; 'cluster /rotatekeys' completes it"
+UNFINISHED: Final = "a key rotation is not finished; 'cluster certificate rotate-keys' completes it"
 
 log = structlog.get_logger()
 

@@ -93,7 +93,7 @@ class AddressAnnouncer:
         if config.level < 1:
             return (
                 f"{message}; nodes of this release are notified, but older nodes and additional networks use the new "
-                "addresses only after 'cluster /upgrade'"
+                "addresses only after 'cluster upgrade finish'"
             )
         return message if self._is_member() else ""
 

@@ -69,7 +69,7 @@ class ConsoleManager:
         """Create a sign-in link; see ``ClusterAccess.console_link``."""
         if self._wanted["ConsolePort"] == "0":
             raise ClusterError(
-                "console-off", "The console is disabled. Enable it with: cluster /priv:ConsolePort /usedefault"
+                "console-off", "The console is disabled. Enable it with: cluster config unset ConsolePort --private"
             )
         ticket = secrets.token_urlsafe(24)
         with self._lock:

@@ -4,10 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.compat.events import silences_in
 from clussvc.insight.absences import describe_missing_nodes
 from clussvc.insight.outages import EventIndex
 from clussvc.insight.past import outage_steps
-from clussvc.model.missing_votes import describe_missing_votes, silences_in
+from clussvc.model.missing_votes import describe_missing_votes
 from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author
 from clussvc.model.reports import no_quorum

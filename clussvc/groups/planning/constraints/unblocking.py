@@ -6,7 +6,6 @@ makes at most one, and only if it has no group to place. Instances of parallel g
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -30,6 +29,7 @@ from clussvc.model.config import Group
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, StartWait
+from clussvc.model.suggestions import command
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,8 +64,8 @@ def unblock(draft: Draft) -> None:
             return
         else:
             if proposed is not None:
-                move = ("cluster", "group", proposed.members[0].name, f"/moveto:{config.node_name(proposed.target)}")
-                because = f"{blocked.because}; a manual move caused this, and it can run after: {shlex.join(move)}"
+                move = command("group", "move", proposed.members[0].name, config.node_name(proposed.target))
+                because = f"{blocked.because}; a manual move caused this, and it can run after: {move}"
                 draft.blocked[draft.blocked.index(blocked)] = replace(blocked, because=because)
 
 

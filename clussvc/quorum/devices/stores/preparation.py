@@ -44,9 +44,9 @@ def prepare_store(witness: Witness, credential: str, *, cluster: str, nodes: Col
             for _ in range(LANES * WRITERS)
         ]
         if not force and not location.tls:
-            raise _refused(stores[0], "is reached without TLS; use https, or /force to accept that")
+            raise _refused(stores[0], "is reached without TLS; use https, or --force to accept that")
         if not force and (reason := served_by_node(location.host, nodes)):
-            raise _refused(stores[0], f"{reason}; choose a third machine, or use /force to accept it")
+            raise _refused(stores[0], f"{reason}; choose a third machine, or use --force to accept it")
         _create_identity(stores[0], identity_record(cluster, witness.token))
         _race_repeatedly(stores)
 

@@ -105,5 +105,7 @@ def _split(line: str) -> list[str]:
     except ValueError as error:
         raise ClusterError("bad-property", f"CommandLine {line!r} cannot be split into words: {error}") from error
     if not argv:
-        raise ClusterError("bad-property", 'CommandLine is not set: set it with /priv CommandLine="program …"')
+        raise ClusterError(
+            "bad-property", 'CommandLine is not set: set it with cluster resource set NAME CommandLine="program …"'
+        )
     return argv

@@ -16,6 +16,7 @@ from urllib.parse import quote
 
 from clussvc.linux.storage.file_systems import FileSystem, FsckResult, fsck_result, io_statistics
 from clussvc.model.errors import ClusterError
+from clussvc.model.suggestions import command
 from clussvc.resources.types.base import Finished, Resource, text_property
 
 LONG_TIMEOUT_MS: Final = 24 * 3600_000
@@ -44,7 +45,7 @@ def check_identity(resource: Resource, disk: str, found: FileSystem, *, exclusiv
         raise ClusterError(
             "other-disk",
             f"{disk} holds the file system {found.uuid} instead of {known}. If the disk was replaced, accept the new "
-            f'one: cluster res "{resource.name}" /priv Signature={found.uuid}',
+            f"one: {command('resource', 'set', resource.name)} Signature={found.uuid}",
         )
     if found.uuid and not known:
         resource.properties["Signature"] = found.uuid

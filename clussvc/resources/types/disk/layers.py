@@ -41,6 +41,7 @@ from clussvc.linux.storage.multipath.queueing import without_queueing
 from clussvc.linux.storage.unmounting import MountedDisk, release
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.suggestions import command
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.disk import multipath_disks
 from clussvc.resources.types.disk.suspension import remove_barrier
@@ -276,5 +277,5 @@ def _renamed_disk_hint(resource: Resource) -> str:
         return ""
     return (
         f". But its file system is on {os.path.realpath(found)}: if that is right, have the resource use that disk"
-        f' (cluster res "{resource.name}" /priv Disk=...)'
+        f" ({command('resource', 'set', resource.name)} Disk=...)"
     )

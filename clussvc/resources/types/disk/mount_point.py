@@ -10,6 +10,7 @@ from typing import Final
 from clussvc.linux.storage.mounts import mount_at, mount_over
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.mirrors import DISK_TYPES
+from clussvc.model.suggestions import command
 from clussvc.resources.types.base import Resource
 
 DISK: Final = "Physical Disk"
@@ -59,7 +60,7 @@ def _check_below(resource: Resource, point: str) -> None:
         raise ClusterError(
             "no-dependency",
             f"{point} is on the disk that is mounted at {over.point}: put both in one group, and make this resource "
-            f'depend on that disk (cluster res "{resource.name}" /adddep:NAME)',
+            f"depend on that disk ({command('resource', 'add-dependency', resource.name)} NAME)",
         )
 
 

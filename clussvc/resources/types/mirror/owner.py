@@ -9,6 +9,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.mirrors import PROGRESS_MARK, Verification, format_size
 from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.suggestions import command
 from clussvc.resources.replicas.mirror import (
     BOTH_BLANK,
     Disk,
@@ -66,7 +67,7 @@ class MirrorOwner:
                     resource.clear_warning(WAIT_WARNING)
                     self._promote(decision)
                     return
-            force = shlex.join(["cluster", "res", resource.name, f"/forceleader:{resource.node_name}"])
+            force = command("resource", "promote", resource.name, resource.node_name)
             if decision == BOTH_BLANK:
                 unset = shlex.join(["cluster", "resource", "unset", resource.name, "Signature"])
                 raise ClusterError(

@@ -232,8 +232,7 @@ class PostgreSQLPrimary(ResourceType):
         if not data.version_of(layout.data):
             raise ClusterError(
                 "no-data",
-                f"{problem}. Put the data there, or take the group offline and use /forceleader for a node that has"
-                " them",
+                f"{problem}. Put the data there, or take the group offline and promote a node that has them",
             )
 
     def _promote(self, layout: ReplicaLayout, sync: SyncStandbyManager, copies: Copies, timeline: int) -> None:

@@ -303,7 +303,8 @@ class GenericScript(ResourceType):
         self.stop_during_start = "offline"
         if not self._path:
             raise ClusterError(
-                "bad-property", "ScriptFilepath is not set: set it with /priv ScriptFilepath=/path/to/script.py"
+                "bad-property",
+                "ScriptFilepath is not set: set it with cluster resource set NAME ScriptFilepath=/path/to/script.py",
             )
         self._call_or_raise("online")
 

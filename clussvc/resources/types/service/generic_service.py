@@ -246,7 +246,9 @@ class GenericService(ResourceType):
     def _service(self) -> SystemdUnit | InitScript:
         name = self._name()
         if not name:
-            raise ClusterError("bad-property", "ServiceName is not set: set it with /priv ServiceName=NAME")
+            raise ClusterError(
+                "bad-property", "ServiceName is not set: set it with cluster resource set NAME ServiceName=NAME"
+            )
         if not systemctl.SYSTEMD_DIRECTORY.is_dir():
             directory = text_property(self.resource, "InitScriptFolder")
             return InitScript(Path(directory) / name, self._run, self.resource.log_warning)

@@ -49,11 +49,8 @@ class HbaRules:
         self._checked: tuple[object, ...] = ()
         self.problem = ""
         """Why the present rules are not in use; empty if they are."""
-
-    @property
-    def property_problem(self) -> str:
-        """The problem if it lies in the property Access, and not in a file of this node."""
-        return self.problem if self.problem.startswith("rule ") else ""
+        self.property_problem = ""
+        """The same, if it lies in the property Access and not in a file of this node."""
 
     def update(self, talk: SqlSession, *, is_primary: bool) -> None:
         """Check changed rules, and make the server use the last ones that were valid."""
@@ -74,9 +71,8 @@ class HbaRules:
         if verdict is None:
             return False
         line, error = verdict
-        problem = ""
+        problem, count = "", shared.count("\n")
         if error:
-            count = shared.count("\n")
             where = (
                 f"line {line - count} of {layout.data / 'pg_hba.conf'}" if line > count else f"rule {line} of Access"
             )
@@ -91,6 +87,7 @@ class HbaRules:
         if rules != layout.accepted_rules:
             layout.write(ACCEPTED_RULES, rules, durable=True)
         self.problem = problem
+        self.property_problem = problem if 0 < line <= count else ""
         return True
 
     def _first_error(self, session: SqlSession, rules: str, *, is_primary: bool) -> tuple[int, str] | None:

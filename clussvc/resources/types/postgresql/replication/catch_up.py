@@ -12,6 +12,7 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.suggestions import command
 from clussvc.resources.replicas.read_quorum import PeerReport, Verdict, WalEnd, decide
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.replication.peers import Peer
@@ -130,7 +131,7 @@ class CatchUp:
             f"{resource.node_name} may lack commits, and waits for {needed} of these replicas:"
             f" {', '.join(sorted(self._peers.keys() - counted))}. Start them, let {resource.node_name} reach their"
             f" TCP port {self._port}, or accept the loss:"
-            f' cluster res "{resource.name}" /forceleader:{resource.node_name} /yes',
+            f" {command('resource', 'promote', resource.name)} {resource.node_name} --force",
         )
 
     def _fetch(self, node: str) -> None:

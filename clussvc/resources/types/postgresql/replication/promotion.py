@@ -12,6 +12,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
+from clussvc.model.suggestions import command
 from clussvc.resources.replicas.durability import SyncSet
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
@@ -53,7 +54,7 @@ def await_confirmation(resource: Resource, copies: Copies) -> Copies:
     node = resource.node_name
     text = (
         "is a restored backup and waits for confirmation. To discard all later commits on all nodes, run:"
-        f' cluster res "{resource.name}" /forceleader:{node} /yes. To keep them, move the group to another node'
+        f" {command('resource', 'promote', resource.name)} {node} --force. To keep them, move the group to another node"
     )
     resource.log_warning(f"the database on {node} {text}")
 
@@ -82,7 +83,8 @@ def await_positions(resource: Resource, copies: Copies) -> Copies:
         resource.raise_warning(
             "forced-start",
             f"the quorum was forced, and {', '.join(history.awaited)} may have later commits. Start the replicas "
-            f'there, or discard those commits: cluster res "{resource.name}" /forceleader:{resource.node_name} /yes',
+            f"there, or discard those commits: {command('resource', 'promote', resource.name)}"
+            f" {resource.node_name} --force",
         )
         return False
 
@@ -119,7 +121,7 @@ def require_position(resource: Resource, layout: ReplicaLayout, session: SqlSess
     raise ClusterError(
         "data-outdated",
         f"the data on {node} {problem}. Start a node with current data, or accept the loss:"
-        f' cluster res "{resource.name}" /forceleader:{node} /yes',
+        f" {command('resource', 'promote', resource.name)} {node} --force",
     )
 
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
+from clussvc.model.suggestions import command
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
@@ -126,9 +127,9 @@ class Upstream:
 
     def unusable_error(self, problem: str, *, may_lead: bool = False) -> ClusterError:
         """Log and return the error for data that cannot become a replica unless an administrator discards them."""
-        command = self.discard_command()
-        promote = "promote them with /forceleader, or " if may_lead else ""
-        remedy = promote + (f"replace them: {command}" if command else "move them away")
+        discard = self.discard_command()
+        promote = "promote them with 'cluster resource promote', or " if may_lead else ""
+        remedy = promote + (f"replace them: {discard}" if discard else "move them away")
         message = f"the data in {self._layout.data} {problem}. They are kept; {remedy}"
         self._resource.log_error(message)  # Also logged, because a long failure text is truncated.
         return ClusterError("data-unusable", message)
@@ -136,7 +137,7 @@ class Upstream:
     def discard_command(self) -> str:
         """Return the command that allows the present data to be replaced; empty if their origin is not recorded."""
         code = discard_code(self._layout)
-        return code and f'cluster res "{self._resource.base_name}" /priv Discard={code}'
+        return code and f"{command('resource', 'set', self._resource.base_name)} Discard={code}"
 
     def protect_later_commits(self) -> None:
         """Raise ClusterError(``data-unusable``) if a rewind could discard acknowledged commits.

@@ -13,6 +13,7 @@ from typing import Final
 
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
+from clussvc.model.suggestions import command
 from clussvc.resources.types.base import STILL_RUNNING, Process
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.config.manager import ConfigManager
@@ -190,8 +191,8 @@ class ServerProcess:
             raise ClusterError(
                 "data-unusable",
                 f"{layout.data} has unlogged tables, which a start would empty. Start it by hand and run ALTER TABLE"
-                f' ... SET LOGGED, or accept the loss: cluster res "{self._resource.base_name}"'
-                f" /priv Discard={discard_code(layout, 'unlogged')}",
+                f" ... SET LOGGED, or accept the loss: {command('resource', 'set', self._resource.base_name)}"
+                f" Discard={discard_code(layout, 'unlogged')}",
             )
 
     def _on_exit(self) -> None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from typing import TypeVar
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import fields_of
 from clussvc.resources.types.base import Resource
 
 T = TypeVar("T")
@@ -19,7 +19,8 @@ def wait_for(
     try:
         return resource.wait_until(question, limit_ms=limit_ms, every_ms=every_ms)
     except ClusterError as error:
-        found = re.search(r" was not true (within [^;]*)(?:; the last error was: (.*))?", error.message, re.DOTALL)
-        if error.code != "not-in-time" or found is None:
+        fields = fields_of(error.message)
+        if error.code != "not-in-time" or "limit_s" not in fields:
             raise
-        raise ClusterError(error.code, f"{problem} {found[1]}{f': {found[2]}' if found[2] else ''}") from error
+        cause = f": {fields['last_error']}" if fields["last_error"] else ""
+        raise ClusterError(error.code, f"{problem} within {fields['limit_s']:g} s{cause}") from error
