@@ -54,10 +54,10 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
     else:
         assert "changed Description of APP" in others[0]
 
-    undo = first.partition("Undo: cluster /undo:")[2]
+    undo = first.partition("Undo: cluster config undo ")[2]
     opening, step, *_ = cluster("explain WEB").splitlines()
     assert re.search("not started successfully since .* changed CommandLine from '/bin/true' to '/bin/false'", opening)
-    assert step.endswith(f"undo that change: cluster /undo:{undo}")
+    assert step.endswith(f"undo that change: cluster config undo {undo}")
     assert step.strip() in cluster("/health", status=13)
 
     cluster(f"{first.partition('Undo: cluster ')[2]} /yes")
@@ -151,7 +151,7 @@ def test_a_database_explains_why_its_replicas_are_out_of_sync(cluster):
     cluster.access.report_in_sync("SQL Primary", "NODE2")
     cluster.access.failing = {f"SQL Replica#{number['NODE3']}"}
     cluster(f"group 'SQL Replicas#{number['NODE1']}' /offline '/reason:disk swap'")
-    start = f"Start the replica on NODE1: cluster group 'SQL Replicas#{number['NODE1']}' /online"
+    start = f"Start the replica on NODE1: cluster group start 'SQL Replicas#{number['NODE1']}'"
 
     assert "At risk: Without NODE2, no node could take SQL: the replica" in status(cluster)
     assert "..." not in status(cluster).partition("Quorum")[0]
@@ -163,7 +163,7 @@ def test_a_database_explains_why_its_replicas_are_out_of_sync(cluster):
     cluster.access.kill("NODE2")
     cause, step, further, *_ = cluster("explain SQL").splitlines()
     assert "(disk swap)" in cause and "(it was told to fail)" in cause
-    assert step.startswith("  Start NODE2; ") and step.endswith("/forceleader:NODE") and start in further
+    assert step.startswith("  Start NODE2; ") and step.endswith("promote 'SQL Leader' NODE") and start in further
 
 
 def test_predictions_name_a_recent_failure_on_the_target_until_the_group_has_run_there(cluster, monkeypatch):

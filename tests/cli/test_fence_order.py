@@ -35,7 +35,7 @@ def level_sizes(cluster):
 
 
 def confirm(cluster):
-    cluster(re.search(r"cluster (node NODE2 /priv .*)", cluster("/update"))[1])
+    cluster(re.search(r"cluster (node set NODE2 .*)", cluster("/update"))[1])
 
 
 def test_a_script_is_warned_and_the_upgrade_keeps_the_meaning(shared):

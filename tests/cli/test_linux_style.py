@@ -320,7 +320,7 @@ def test_explain_recommends_linux_style_commands(run, access):
     run("resource create APP --group WEB --type 'Generic Application' CommandLine=/bin/app")
     access.failing.add("APP")
     run("group start WEB --no-wait")
-    assert "cluster group WEB /" in run("explain WEB").stdout
+    assert "cluster group start WEB" in run("explain WEB").stdout
     assert "cluster group WEB /" not in run("group explain WEB").stdout
 
 

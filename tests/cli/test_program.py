@@ -210,7 +210,7 @@ def test_forcecleanup_resets_a_node(tmp_path: Path) -> None:
     where = {"CLUSSVC_SOCKET": str(tmp_path / "s"), "CLUSSVC_CONFIG": str(config)}
     other = run("node", "NODE2", "/force", **where)
     assert 1 == other.returncode
-    assert "this machine is node NODE1" in other.stderr and "cluster node NODE2 /evict" in other.stderr
+    assert "this machine is node NODE1" in other.stderr and "cluster node evict NODE2" in other.stderr
     assert config.exists()
 
     done = run("node", "node1", "/force", "/wait:5", **where)

@@ -51,8 +51,9 @@ def choose_credential(access: ClusterAccess, credential: str, *, force: bool) ->
     witness = config.witness
     if not is_store_url(witness.path):
         return reports.bad_argument(
-            "The cluster has no witness that takes a credential. Set one with: {command}",
+            "The cluster has no witness that takes a credential. Set one with: {command} {option}",
             command=Suggestion("quorum set-witness", "URL"),
+            option=Flag("credential-file"),
         )
     own, given = daemon_client_name(config.witness_credential), daemon_client_name(credential)
     if own and given and own != given:

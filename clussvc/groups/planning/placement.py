@@ -50,6 +50,7 @@ from clussvc.groups.replica_users import READER_TYPE, reads_delayed_replica
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
+from clussvc.model.messages import Message
 from clussvc.model.states import MoveCause
 from clussvc.resources.alternatives import permits_group
 from clussvc.resources.known_types import is_type_missing
@@ -346,4 +347,7 @@ def _no_candidate_text(reasons: dict[NodeId, str], exclude: frozenset[NodeId]) -
     other = "other " if exclude else ""
     if not reasons:
         return f"there is no {other}node"
-    return f"no {other}node can take it: {'; '.join(dict.fromkeys(reasons.values()))}"
+    rejections = "; ".join(dict.fromkeys(reasons.values()))
+    if exclude:
+        return f"no other node can take it: {rejections}"
+    return Message("no node can take it: {reason}", reason=rejections)

@@ -19,6 +19,7 @@ from clussvc.membership.connectivity import interface_states
 from clussvc.membership.fence_levels import fence_levels, is_fenced_when_lost
 from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.messages import bare_reason
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
 from clussvc.resources.farm_state import farms
@@ -194,7 +195,7 @@ def _placement_problems(config: Config, projection: Projection) -> Iterator[str]
             reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
             yield f"no node could take {reason}"
         elif group.id in projection.blocked and may_be_running(config, group) and _loses_service(projection, group):
-            yield f"{group.name} would stop: {projection.blocked[group.id]}."
+            yield f"{group.name} would stop: {bare_reason(projection.blocked[group.id])}."
     for doubt in readiness_warnings(config, projection.config):
         moved = (each for each in config.groups.values() if doubt.startswith(f"{each.name}: "))
         if any(one.persistent_state for each in moved for one in config.resources_of(each.id)):

@@ -12,6 +12,7 @@ from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId
+from clussvc.model.messages import bare_reason
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +49,7 @@ def _planned_waits(config: Config, now_ms: int) -> dict[GroupId, Wait]:
         planned = plan(config, now_ms=now_ms)
         found = {key: Wait(because=text, blocked=False) for key, text in planned.waiting.items()}
         for each in planned.blocked:
-            found.setdefault(each.group, Wait(because=each.because, blocked=True))
+            found.setdefault(each.group, Wait(because=bare_reason(each.because), blocked=True))
         known = _last = config, now_ms, found
     return known[2]
 

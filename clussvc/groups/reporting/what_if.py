@@ -43,6 +43,7 @@ from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.regroup import next_eviction
 from clussvc.model.config import Config, Group, Node, Resource, failover_delay_ms
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.messages import bare_reason
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.majority import is_majority, votes_needed
@@ -255,7 +256,9 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         steps=(*simulation.steps, *_failover_delays(config, hypothesis)),
         changes=changes,
         unchanged=_count(config) - len(changes),
-        blocked=tuple(f"{simulation.config.groups[one.group].name}: {one.because}." for one in final.blocked),
+        blocked=tuple(
+            f"{simulation.config.groups[one.group].name}: {bare_reason(one.because)}." for one in final.blocked
+        ),
         later=tuple(_pending_failbacks(simulation.config, now_ms)) if final.next_ms is not None else (),
         doubts=tuple(readiness_warnings(config, simulation.config)),
         failed_before=tuple(failure_warnings(config, simulation.config, now_ms).values()),

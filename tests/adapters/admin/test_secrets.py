@@ -208,7 +208,7 @@ def test_mistakes_change_nothing(run, place, option, code, message):
 
 def test_below_level_2_only_recognised_secrets_are_accepted(run, place):
     place.access._config = replace(place.access.config(), level=1)
-    assert "cluster /upgrade" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", given="hunter", code=87)
+    assert "functional level" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", given="hunter", code=87)
     run("res", "R", *SCRIPT, "/secretfile:Password=-", given="hunter-1")
     run("res", "R", "/secretfile:Password=-", given="hunter-2")
     assert stored(place)["R"]["Password"] == "hunter-2"

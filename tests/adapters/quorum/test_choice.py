@@ -110,7 +110,7 @@ def test_the_disk_of_another_cluster_is_left_alone(file: NodeConfig, tmp_path: P
     before = Path(place).read_bytes()
     other = replace(file, cluster="OTHER", cluster_id="0" * 32)
     error = refused(QuorumRequest(place=place), other)
-    assert (error.code, "PAYROLL" in error.message, "/force" in error.message) == ("device-unsuitable", True, True)
+    assert (error.code, "PAYROLL" in error.message, "--force" in error.message) == ("device-unsuitable", True, True)
     assert Path(place).read_bytes() == before
     assert choose(QuorumRequest(place=place, force=True), other, pause=no_pause).disk != first.disk
 

@@ -59,7 +59,7 @@ def test_a_disk_with_a_written_slot_requires_force(file: NodeConfig, tmp_path: P
     content = bytearray((tmp_path / "disk").read_bytes())
     content[FIRST_SLOT_SECTOR * SECTOR_BYTES] = 1
     (tmp_path / "disk").write_bytes(content)
-    with pytest.raises(ClusterError, match="use /force"):
+    with pytest.raises(ClusterError, match="use --force"):
         chosen(file, first.device)
 
 

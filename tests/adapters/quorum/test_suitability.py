@@ -121,7 +121,7 @@ FOREIGN = pytest.mark.parametrize(
     [
         (of_another_cluster, ["quorum disk of cluster 'OTHER'", OTHERS, "/force"]),
         (of_an_older_generation, ["a quorum disk of this cluster", "generation 3", "/force"]),
-        (with_a_damaged_superblock, ["damaged", "/resetquorumlog", "/force"]),
+        (with_a_damaged_superblock, ["damaged", "--resetquorumlog", "--force"]),
         (with_data, ["holds data", "/force", "another disk"]),
         (reserved, ["reserved by another machine", "0xabc", "/force clears"]),
         (registered, ["registered by another machine", "0xac5, 0xac6, 0xac7, 0xac8 and others", "/force clears"]),
@@ -200,7 +200,7 @@ def test_force_does_not_take_a_disk_in_use(
         seen.append((bytes(disk.content), dict(disk.state.keys)))
 
     said = refused(FORCED, file, pause)
-    assert "Not even /force" in said
+    assert "Not even --force" in said
     assert words in said
     assert seen == [(bytes(disk.content), disk.state.keys)]
 
@@ -303,8 +303,8 @@ def other_cluster(block: Superblock) -> Superblock:
         (other_preparation, ["prepared for it and is not in use"]),
         (older_generation, ["its quorum generation 4; the current generation is 5"]),
         (newer_generation, ["its quorum generation 6; this node only knows generation", "Start any other node"]),
-        (other_cluster, ["of cluster 'OTHER'", "clussvc run /forcequorum:", "cluster node /forcecleanup"]),
-        (erased, ["no quorum disk was prepared there", "clussvc run /forcequorum:"]),
+        (other_cluster, ["of cluster 'OTHER'", "clussvc run --forcequorum ", "cluster node force-cleanup"]),
+        (erased, ["no quorum disk was prepared there", "clussvc run --forcequorum "]),
     ],
 )
 def test_another_disk_is_not_taken_for_the_clusters(
@@ -346,7 +346,7 @@ def test_a_damaged_superblock_is_rewritten_only_on_request(disk: MemoryDisk, quo
     damaged = bytes(disk.content)
     assert answers(disk, quorum, repair=False) == ["quorum-damaged"] * 4
     assert damaged == bytes(disk.content)
-    with pytest.raises(ClusterError, match=r"--resetquorumlog.*/forcequorum:"):
+    with pytest.raises(ClusterError, match=r"--resetquorumlog.*--forcequorum "):
         check_identity(disk.open(1), quorum, OURS)
 
     assert answers(disk, quorum, repair=True) == [""] * 4

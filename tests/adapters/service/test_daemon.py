@@ -319,7 +319,7 @@ def test_a_token_admits_its_node_once(one: Machine, machines: tuple[Machine, Mac
     used = three.join(token)
 
     assert used.returncode == 1
-    assert "/addnodes" in used.stderr
+    assert "join token was refused" in used.stderr
     assert not three.config.exists()
     assert [node["name"] for node in one.ask("node")] == ["NODE1", "NODE2"]
 

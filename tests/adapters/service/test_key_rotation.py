@@ -122,7 +122,7 @@ def test_a_crash_within_a_step_leaves_it_done_or_not_begun(nodes, monkeypatch, r
 def test_keys_are_not_handed_out_during_a_rotation(nodes):
     ask(nodes["A"], step=1)
     keeper = KeyManager(nodes["A"], print)
-    with pytest.raises(ClusterError, match="/rotatekeys") as refused, keeper.locked():
+    with pytest.raises(ClusterError, match="rotate-keys") as refused, keeper.locked():
         pass
     assert keeper.problem == refused.value.message
 

@@ -102,7 +102,7 @@ def test_nothing_of_the_node_is_left(tmp_path: Path) -> None:
     assert {"node.toml", "birth.json", "keys", "log", "log-3", "cluster.db", "boot", "admin.sock"} <= names
     assert "NODE1" == cleaned.node
     assert any(
-        "NODE2, NODE3 may still count" in line and "cluster node NODE1 /evict" in line for line in cleaned.remains
+        "NODE2, NODE3 may still count" in line and "cluster node evict NODE1" in line for line in cleaned.remains
     )
     assert any("service.log" in line for line in cleaned.remains)
     assert can_become_a_node(machine)
@@ -276,14 +276,14 @@ def test_cleanup_is_refused_while_the_service_runs(tmp_path: Path, capsys: pytes
         assert 1 == main(["forcecleanup", "--config", str(machine.config)])
     assert whole == machine.left()
     said = capsys.readouterr().err
-    assert "the cluster service runs on this node" in said and "cluster node /stop" in said
+    assert "the cluster service runs on this node" in said and "cluster node stop" in said
 
 
 def test_cleanup_is_refused_for_another_node(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     whole = machine.left()
     with pytest.raises(
-        ClusterError, match=r"this machine is node NODE1.*on NODE2 itself.*cluster node NODE2 /evict"
+        ClusterError, match=r"this machine is node NODE1.*on NODE2 itself.*cluster node evict NODE2"
     ) as caught:
         force_cleanup(machine.config, name="NODE2")
     assert "another-node" == caught.value.code
@@ -329,11 +329,11 @@ def test_an_unreadable_marker_is_refused(tmp_path: Path) -> None:
     [
         (None, "had no other node, so it is gone"),
         (cluster(node(1)), "had no other node, so it is gone"),
-        (replace(cluster(node(1)), quorum=DISK), "another cluster can take the disk with /force"),
+        (replace(cluster(node(1)), quorum=DISK), "another cluster can take the disk with --force"),
         (replace(THREE, quorum=DISK), "does not prevent another node from owning the disk."),
         (replace(THREE, witness=Witness(path="/mnt/w", token="1" * 16)), "witness directory /mnt/w was not changed"),
         (replace(THREE, nodes={NodeId(2): node(2)}, evicted=(NodeId(1),)), "NODE2 had already evicted NODE1"),
-        (cluster(replace(node(1), voter=True), replace(node(2), voter=True)), "clussvc run /forcequorum:NODE2"),
+        (cluster(replace(node(1), voter=True), replace(node(2), voter=True)), "clussvc run --forcequorum NODE2"),
     ],
 )
 def test_leftovers_elsewhere_are_reported(tmp_path: Path, config: Config | None, says: str) -> None:

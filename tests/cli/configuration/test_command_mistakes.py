@@ -199,7 +199,7 @@ def test_a_move_to_the_owner_reports_that_it_does_not_stop_a_failback(web, acces
     for line, remedy in (
         ("group move WEB NODE1", "cluster group set WEB AutoFailbackType=0"),
         ("group move WEB NODE1 --dry-run", "cluster group set WEB AutoFailbackType=0"),
-        ("group WEB /moveto:NODE1", "cluster group WEB /prop AutoFailbackType=0"),
+        ("group WEB /moveto:NODE1", "cluster group set WEB AutoFailbackType=0"),
     ):
         done = web(line)
         assert (0, True, True) == (done.exit_code, "failback is pending" in done.stderr, remedy in done.stderr), line

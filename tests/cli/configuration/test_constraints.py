@@ -172,7 +172,7 @@ def test_a_lower_level_is_told_to_upgrade(cluster):
     cluster("group DB /create")
     cluster.access._config = replace(cluster.access.config(), level=1)
     for line in ("group WEB /adddep:DB", "res APP /disable", "node NODE1 /prop Limits=a=1 /whatif", "/rebalance"):
-        assert "cluster /upgrade" in cluster(line, status=1306 & 0xFF)
+        assert "Upgrade every node" in cluster(line, status=1306 & 0xFF)
 
 
 def test_an_attribute_change_that_stops_a_group_is_guarded_and_explained(shop):

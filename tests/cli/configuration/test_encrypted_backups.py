@@ -75,7 +75,7 @@ def test_each_failure_to_read_a_backup_has_its_own_message(cluster):
     Path("wrong").write_text("open sesame")
     Path("cut.age").write_bytes(Path("b.age").read_bytes()[:-1])
     for action, status in (("restore", None), ("recover", 1)):
-        assert "/passphrasefile:FILE" in cluster(f"/{action}:b.age", status=status or 87)
+        assert "give its passphrase with" in cluster(f"/{action}:b.age", status=status or 87)
         assert "passphrase is wrong" in cluster(f"/{action}:b.age /passphrasefile:wrong", status=status or 86)
         assert "truncated" in cluster(f"/{action}:cut.age /passphrasefile:pass", status=status or 13)
     assert "needs a backup file" in cluster("/restore:12 /passphrasefile:pass", status=87)
@@ -117,5 +117,5 @@ def test_a_cluster_is_recovered_from_an_encrypted_backup(tmp_path, capsys):
         Path("c.age").write_bytes(encrypt_backup(content, "öpen sesame"))
         paths = ["--config", str(tmp_path / "node.toml"), "--data", "data", "--socket", "node.sock"]
         assert main(["recover", "c.age", "--passphrase-file", "pass", *paths]) == 0
-    assert "cluster /restore:c.age /passphrasefile:pass" in capsys.readouterr().out
+    assert "cluster config restore c.age --passphrase-file pass" in capsys.readouterr().out
     assert Path("data/keys/ca.key").read_bytes() == pair.key

@@ -75,7 +75,7 @@ def test_later_changes_stay_and_renamed_objects_are_followed(shop):
     shop("res APP /prop RestartThreshold=7", "res APP /adddep:IP", "res APP /removeowner:NODE3")
     shop("res APP /rename:TILL", "res DISK /rename:APP", "group LATER /create")
 
-    assert f"Undo: cluster /undo:{command}\n" in shop("explain /changes")
+    assert f"Undo: cluster config undo {command}\n" in shop("explain /changes")
     assert "because a later change has excluded a node" in shop(
         f"/undo:{command}", f"/undo:{dependency}", f"/undo:{owner}"
     )
@@ -190,7 +190,7 @@ def test_the_history_links_an_undo_and_the_undone_change(shop):
     assert events[events[change]["undone_by"]]["message"].startswith(f"Change {change} was undone")
     listed = shop("explain APP /changes")
     assert f"which undid change {change}: mistake." in listed
-    assert f"/undo:{change}" not in listed
+    assert f"config undo {change}" not in listed
 
     shop(f"/undo:{undo}")
     assert not newest_events(shop)[change]["undone_by"]

@@ -240,7 +240,7 @@ def test_validation_shows_remedies_and_draws_a_disk_once(console, page):
     console.access.replies["NODE3"] = {"problems": {"APP Program": ["serve is missing"]}}
     open_page(page, "Validation")
     finding = card(page, "Failed").get_by_role("listitem").filter(has_text="serve is missing")
-    expect(finding.locator("pre")).to_have_text('cluster res "APP Program" /removeowner:NODE3')
+    expect(finding.locator("pre")).to_have_text("cluster resource remove-owner 'APP Program' NODE3")
     expect(card(page, "Disks").locator("text:not(.remark)")).to_have_text(["wwn-7", "Data"])
     assert "serve is missing" in downloaded(page, "Save report").read_text()
     del console.access.replies["NODE3"]

@@ -146,7 +146,7 @@ def test_a_running_pacemaker_prevents_the_adoption_but_not_its_preview(cluster, 
     assert "two nodes" in preview.stdout
     assert "Pacemaker is running on NODE2" in cluster("config adopt").stderr
     assert "Pacemaker is running on NODE2" in cluster("validate").stdout
-    assert "/adopt" in cluster("group start web").stderr
+    assert "config adopt" in cluster("group start web").stderr
     assert before == access.config()
 
 

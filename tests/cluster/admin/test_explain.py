@@ -138,7 +138,7 @@ def test_explain_links_a_failure_to_a_configuration_change(cluster):
             lambda: "there is no program 'sleeep'" in cluster.command("explain", "BILLING"), "explain reports the cause"
         )
         wait_until(
-            lambda: "cluster group BILLING /online" in cluster.command("explain", app), "explain gives the next step"
+            lambda: "cluster group start BILLING" in cluster.command("explain", app), "explain gives the next step"
         )
         assert "likely cause: root changed CommandLine of BILLING App" in cluster.command("explain", "BILLING", "/last")
         # Ignore the exit code, which also reflects what other tests did to this cluster.
@@ -165,7 +165,7 @@ def test_explain_covers_placement_failback_and_overall_health(cluster):
         assert "/run/app.py cannot be read" in cluster.command("explain", "MAIL", "/node:NODE3")
         assert "NODE1 can take it" in cluster.command("explain", "MAIL", "/node:NODE1")
         reported = cluster.command("explain", "MAIL")
-        assert "CHG-18" in reported and "To fail back: cluster group MAIL /moveto:NODE1" in reported
+        assert "CHG-18" in reported and "To fail back: cluster group move MAIL NODE1" in reported
 
         reported = cluster.command("explain", on=third)
         assert "groups are online" in reported and "MAIL App cannot run on NODE3" in reported, reported

@@ -67,7 +67,7 @@ def test_creating_and_joining_with_the_cluster_command(directory: Path) -> None:
         args = (f"/join:{token.group()}", "/node:NODE2", f"/ipaddr:{two.address}")
         refused = two.run(sys.executable, "-m", "cluster_cli.main", *args)
         assert refused.returncode != 0
-        assert "cluster /quorum:majority" in refused.stdout + refused.stderr
+        assert "Change the quorum first" in refused.stdout + refused.stderr
         assert "Local Quorum" in program(one, "/quorum")
         assert "Majority Node Set" in program(one, "/quorum:majority")
         program(two, f"/join:{token.group()}", "/node:NODE2", f"/ipaddr:{two.address}")

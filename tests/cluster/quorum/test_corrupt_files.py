@@ -95,7 +95,7 @@ def rejoin(cluster: Cluster, node: Node) -> None:
 
 def names_rejoin_steps(output: str, node: Node) -> bool:
     """Return whether the output names every step of the remedy."""
-    steps = ("evict the node from the cluster", "/evict", "cluster node /forcecleanup", "add it again")
+    steps = ("evict the node from the cluster", "node evict", "cluster node force-cleanup", "add it again")
     return str(node.data) in output and all(step in output for step in steps)
 
 
@@ -218,7 +218,7 @@ def test_a_copy_of_another_nodes_log_is_refused(cluster: Cluster) -> None:
         shutil.copyfile(cluster.lab[2].data / "log" / JOURNAL_NAME, own)
         output = refusal(node)
         assert "belongs to node" in output
-        assert "own data directory" in output and "cluster node /forcecleanup" in output
+        assert "own data directory" in output and "cluster node force-cleanup" in output
         own.write_bytes(kept)
         node.start_service()
         cluster.wait_all_up()

@@ -157,7 +157,7 @@ def test_failed_fencing_is_reported_and_confirmdown_ends_the_wait(cluster: Clust
     eventually(output, "the failure is shown by 'cluster node'", timeout_s=60)
     shown = second.cluster("node").stderr
     assert "the power strip does not answer" in shown
-    assert "cluster node NODE1 /confirmdown" in shown
+    assert "cluster node confirm-down NODE1" in shown
     time.sleep(2)
     assert cluster.group(on=second) == GroupState(node=first.name, state="Unknown"), f"{GROUP} moved"
     assert cluster.group_footprint(second) == cluster.group_footprint(third) == []

@@ -40,7 +40,7 @@ def test_a_node_that_lost_its_journal_waits_for_a_renewed_log(cluster: Cluster) 
     third.wait_service_exit()
     assert "journal-missing" in third.log.read_text()
     third.start_service("/resetquorumlog")
-    eventually(lambda: "/renewlog" in third.cluster("node").stderr, "the node suggests /renewlog")
+    eventually(lambda: "renew-log" in third.cluster("node").stderr, "the node suggests a new log")
     assert cluster.node_states(first)["NODE3"] == "Down"
     worker = cluster.process(first, WORKER)
     change_quorum(second, "/quorum", "/renewlog").check_returncode()

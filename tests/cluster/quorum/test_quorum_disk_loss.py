@@ -134,7 +134,7 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     for node in (first, second):
         node.run("umount", "--lazy", str(disk))
     disk.unlink()
-    eventually(lambda: "/forcequorum:NODE1" in output(first, "/status"), "the status names the remedy")
+    eventually(lambda: "--forcequorum NODE1" in output(first, "/status"), "the status names the remedy")
     for node in (first, second):
         node.stop_service()
         node.wait_service_exit()
@@ -143,7 +143,7 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     first.start_service("/fixquorum")
     eventually(lambda: first.cluster("/status").returncode == 0, "the node responds")
     for args in (("/quorum", f"/path:{new}"), ("/quorum:local",)):
-        assert "'clussvc run /forcequorum:NODE1'" in output(first, *args)
+        assert "'clussvc run --forcequorum NODE1'" in output(first, *args)
     assert not new.exists()
     first.stop_service()
     first.wait_service_exit()

@@ -261,7 +261,7 @@ def test_a_shutdown_during_a_stall_waits_for_the_old_primary(service):
     primary, other, _ = settle(service)
 
     with stalled_during(service, primary, "node", primary.name, "/stop", "/wait:60"):
-        wait_until(lambda: "/forceleader" in service.cluster.command("explain", GROUP, on=other), "the group waits")
+        wait_until(lambda: "resource promote" in service.cluster.command("explain", GROUP, on=other), "the group waits")
 
     primary.wait_service_exit()
     primary.start_service()

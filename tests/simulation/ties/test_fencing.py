@@ -156,7 +156,7 @@ def test_without_a_confirmed_fence_there_is_no_quorum_until_an_administrator_con
     assert (two.members(), two.running_on(group)) == (set(), set())
     refusal = two.do(CreateGroup(group=GroupId("g-refused"), name="refused"), on=busy)
     assert refusal is not None
-    assert f"'cluster node {idle} /confirmdown'" in refusal.message
+    assert f"'cluster node confirm-down {idle} --force'" in refusal.message
 
     assert two.do(ConfirmNodeDown(node=two.node(idle).id), on=busy) is None
     two.run_until(lambda: two.online_on(group) == busy, limit_ms=3_000)

@@ -72,7 +72,7 @@ def test_upgrade_under_load_restarts_resources_only_in_planned_moves(dist, deb, 
         assert 1 == len(set(network.replies()[before - 1 :])), "one process answered every request"
 
         moves = sum(_restart_service(network, name) for name in network.hosts)
-        assert "/upgrade" in first.sh("cluster /update")
+        assert "upgrade finish" in first.sh("cluster /update")
         before = len(network.replies())
         first.sh("cluster /upgrade /yes")
         assert "All nodes run the newest" in first.sh("cluster /update")

@@ -40,7 +40,7 @@ def test_the_node_names_the_lost_log_and_blames_no_port():
 
     view = node.core.view(node.now_ms)
     for text in (logged, view.note):
-        assert "n1 has lost its Raft log" in text and "cluster /quorum /renewlog" in text
+        assert "n1 has lost its Raft log" in text and "cluster quorum renew-log" in text
         assert "port" not in text
     assert "majority" not in view.note
     assert ["", ""] == [each.problem for each in view.peers.values()]

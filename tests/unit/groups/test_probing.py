@@ -54,7 +54,7 @@ class Nodes:
         ({}, "", ""),
         ({"NODE2": MOUNTED}, "'APP' is already active on NODE2, outside the cluster: it is mounted.", ""),
         ({"NODE1": MOUNTED}, "already active on NODE1", ""),
-        ({"NODE2": SERVICE}, 'cluster group "SQL" /online:NODE2', ""),
+        ({"NODE2": SERVICE}, "cluster group start SQL --on NODE2", ""),
         ({"NODE1": SERVICE}, "", "The cluster stops it first"),
         ({"NODE1": SERVICE, "NODE3": SERVICE}, "already active on NODE3", ""),
         ({"NODE2": BUSY}, "already active on NODE2", ""),
@@ -90,11 +90,11 @@ def test_adoption_needs_the_group_on_that_node() -> None:
 
 def test_no_start_is_advised_that_would_also_be_refused() -> None:
     for other in ("NODE1", "NODE3"):
-        assert "/online" not in start_refusal(Nodes(IDLE, NODE2=SERVICE, **{other: SERVICE}), ONLINE, []).message
+        assert "group start" not in start_refusal(Nodes(IDLE, NODE2=SERVICE, **{other: SERVICE}), ONLINE, []).message
 
     config = cluster(group("SQL", 1), resource("APP", "SQL", **OFFLINE), resource("DISK", "SQL", **OFFLINE))
     found = list(conflicts(config, config.resources.values(), {2: {"APP": SERVICE, "DISK": MOUNTED}}))
-    assert [False, False] == ["/online" in each.remedy for each in with_alternatives(config, found)]
+    assert [False, False] == ["group start" in each.remedy for each in with_alternatives(config, found)]
 
 
 def test_only_possible_owners_count() -> None:

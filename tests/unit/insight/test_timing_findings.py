@@ -36,8 +36,8 @@ def test_a_tolerated_stall_or_an_earlier_release_causes_no_warning():
 @pytest.mark.parametrize(
     ("config", "stall_ms", "remedy"),
     [
-        (AUTO, 1_200, "cluster /prop MinimumLease=1600"),
-        (FIXED, 1_200, "cluster /prop TimingProfile=1600ms"),
+        (AUTO, 1_200, "cluster config set MinimumLease=1600"),
+        (FIXED, 1_200, "cluster config set TimingProfile=1600ms"),
         (replace(FIXED, level=1), 1_200, "Choose a slower timing profile."),
         (FIXED, 90_000, "Find out what paused the machine."),
     ],

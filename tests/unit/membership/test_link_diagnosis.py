@@ -173,7 +173,7 @@ def test_a_node_with_keys_from_before_a_rotation_is_named_with_the_remedy(why: s
     text = diagnosis(never_heard, NodeProbeResult(unreachable={N2: why}), 3_000)
 
     assert "have different keys" in text
-    assert "/rotatekeys" in text
+    assert "rotate-keys" in text
     # A crashed node also closes its connections, and must not be evicted for that.
     assert ("evict it" in text) == ("certificate" in why)
 
@@ -182,7 +182,7 @@ def test_a_connected_peer_without_heartbeats_may_be_waiting_for_a_new_log() -> N
     """Only that node knows whether it sends heartbeats, so the firewall is not the first suspect."""
     text = diagnosis(table(), HEALTHY, 2_000 + NO_HEARTBEAT_MS)
 
-    assert text.index("'cluster /status' on NODE2") < text.index("new Raft log") < text.index("firewalls")
+    assert text.index("'cluster status' on NODE2") < text.index("new Raft log") < text.index("firewalls")
 
 
 def test_a_lost_log_does_not_hide_a_disk_fault() -> None:

@@ -116,7 +116,7 @@ def test_a_survivor_that_cannot_break_the_tie_is_told_to_force_quorum(config: Co
 
     assert refusal is not None
     assert (refusal.code, refusal.status) == ("no-quorum", 5050)
-    assert refusal.message.endswith("clussvc run /forcequorum:NODE1")
+    assert refusal.message.endswith("clussvc run --forcequorum NODE1")
 
 
 def test_in_a_tie_confirmdown_is_allowed_and_fence_names_it() -> None:
@@ -125,7 +125,7 @@ def test_in_a_tie_confirmdown_is_allowed_and_fence_names_it() -> None:
 
     assert survivor_refusal(OPEN, view, node(N2), confirming=True) is None
     assert refusal is not None
-    assert refusal.message.endswith("cluster node NODE2 /confirmdown")
+    assert refusal.message.endswith("cluster node confirm-down NODE2 --force")
 
 
 def test_fencing_is_offered_as_the_tie_breaker_only_if_both_nodes_have_a_device() -> None:

@@ -120,7 +120,7 @@ def test_a_host_prefix_is_valid_except_by_the_frozen_rules_of_level_0(mask):
 
     assert problems("IP Address", values) == ""
     assert check_level0(LEVEL0_TYPES["ip address"].declaration, values) == (
-        f"SubnetMask is {mask!r}; its prefix length must lie in 1..31",
+        f"SubnetMask is {mask!r}; its prefix length must be in the range 1..31",
     )
 
 
@@ -135,7 +135,7 @@ def test_a_host_prefix_is_valid_except_by_the_frozen_rules_of_level_0(mask):
         ({"Address": "ff02::1"}, "cannot have that address"),
         ({"Address": "::1"}, "cannot have that address"),
         ({"Address": "::ffff:10.0.0.9"}, "cannot have that address"),
-        ({"Address": "2001:db8::"}, "any router of"),
+        ({"Address": "2001:db8::"}, "subnet-router anycast"),
         ({"Address": "2001:db8::10", "PrefixLength": 128}, ""),
         ({"Address": "2001:db8::", "PrefixLength": 128}, ""),
         ({"Address": "2001:db8::10", "PrefixLength": 129}, "1..128"),
@@ -187,11 +187,11 @@ def test_claimed_values_are_normalised():
 
 GOOD = ResourceTypeInfo(name="X", description="", private=(PropertyInfo(name="Size", kind="D", default=1),))
 BAD = [
-    ({"name": " X"}, "no blank"),
+    ({"name": " X"}, "no space"),
     ({"private": (*GOOD.private, PropertyInfo(name="SIZE", kind="S"))}, "two properties 'SIZE'"),
     ({"private": (PropertyInfo(name="Size", kind="D", default="large"),)}, "default of Size does not fit"),
     ({"private": tuple(PropertyInfo(name=f"P{n}", kind="S") for n in range(300))}, "at most 256"),
-    ({"claims": (ExclusiveClaim(kind="disk", properties=("Path",)),)}, "claims something by Path"),
+    ({"claims": (ExclusiveClaim(kind="disk", properties=("Path",)),)}, "has a claim on Path"),
     ({"is_alive_interval_ms": 0}, "intervals"),
 ]
 

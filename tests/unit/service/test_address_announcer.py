@@ -35,7 +35,9 @@ def test_a_second_address_needs_functional_level_1(config: Config) -> None:
 
     assert not trouble(config, home)
     assert not trouble(config, replace(home, admin_port=9))
-    assert trouble(config, replace(home, addresses=(*home.addresses, "198.51.100.1"))).endswith("'cluster /upgrade'")
+    assert trouble(config, replace(home, addresses=(*home.addresses, "198.51.100.1"))).endswith(
+        "'cluster upgrade finish'"
+    )
 
 
 def test_announcements_are_validated(config: Config) -> None:

@@ -142,4 +142,4 @@ def test_an_approaching_expiry_is_reported(tmp_path: Path, authority: Authority,
 
     assert len(place.warnings) == 1
     assert "authority expires on" in place.warnings[0]
-    assert "/upgrade" in place.warnings[0]
+    assert "upgrade finish" in place.warnings[0]

@@ -32,7 +32,7 @@ def test_mscs_style_flags_are_accepted(words: str, meant: str) -> None:
 def test_a_flag_without_effect_is_accepted_and_explained() -> None:
     assert StartFlags(nogroupinfoevtlogging=True).without_effect == ()
     [why] = StartFlags(norepevtlogging=True).without_effect
-    assert why.startswith("/norepevtlogging has no effect: ")
+    assert why.startswith("--norepevtlogging has no effect: ")
 
 
 @pytest.mark.parametrize("quiet", [{"fixquorum": True}, {"noquorumlogging": True}])

@@ -61,7 +61,7 @@ def test_mistakes_are_named(tmp_path: Path, old: str, new: str, named: str) -> N
 
 
 def test_a_missing_file_is_reported_with_the_remedy(tmp_path: Path) -> None:
-    with pytest.raises(ClusterError, match="/create") as caught:
+    with pytest.raises(ClusterError, match="cluster create") as caught:
         read_node_config(tmp_path / "node.toml")
 
     assert caught.value.code == "node-file-missing"

@@ -69,9 +69,9 @@ def test_checkpoints_are_deleted_with_their_resource(config: Config) -> None:
 @pytest.mark.parametrize(
     ("limit", "words"),
     [
-        ("CHECKPOINT_BYTES_MAX", "this path may have 10"),
-        ("RESOURCE_CHECKPOINT_BYTES_MAX", "this resource may have 10"),
-        ("CHECKPOINT_BYTES_SUM_MAX", "all resources together may have 10"),
+        ("CHECKPOINT_BYTES_MAX", "this path is 10"),
+        ("RESOURCE_CHECKPOINT_BYTES_MAX", "this resource is 10"),
+        ("CHECKPOINT_BYTES_SUM_MAX", "all resources together is 10"),
     ],
 )
 def test_size_limits(config: Config, monkeypatch: pytest.MonkeyPatch, limit: str, words: str) -> None:
@@ -85,10 +85,10 @@ def test_size_limits(config: Config, monkeypatch: pytest.MonkeyPatch, limit: str
 @pytest.mark.parametrize(
     ("path", "words"),
     [
-        ("HKLM\\Software\\Shop", "is of Windows"),
-        ("Software\\Shop", "is of Windows"),
-        ("C:\\shop.ini", "is of Windows"),
-        ("shop.conf", "no absolute path"),
+        ("HKLM\\Software\\Shop", "is a Windows path"),
+        ("Software\\Shop", "is a Windows path"),
+        ("C:\\shop.ini", "is a Windows path"),
+        ("shop.conf", "not the absolute path"),
         ("/etc", "below"),
         ("/etc/", "below"),
         ("/etc/../shadow", "below"),
@@ -101,7 +101,7 @@ def test_invalid_paths_are_refused(config: Config, path: str, words: str) -> Non
 
 def test_checkpoints_need_level_1(config: Config) -> None:
     refused = set_checkpoints(replace(config, level=0), SetCheckpoints(resource=R, add=("/etc/other",)))
-    assert isinstance(refused, Report) and "cluster /upgrade" in refused.message
+    assert isinstance(refused, Report) and "cluster upgrade finish" in refused.message
 
 
 @pytest.mark.parametrize(("level", "kib"), [(1, 192), (2, 256)])

@@ -62,7 +62,7 @@ def refused(world, update, words):
 
 def test_raising_the_level_registers_the_types():
     world = World().do(CREATE_CLUSTER)
-    refused(world, RegisterType(declaration=MARKER), "cluster /upgrade")
+    refused(world, RegisterType(declaration=MARKER), "cluster upgrade finish")
     assert world.config.types == {}
     world.do(SetLevel(level=1, types=BUILT_IN), RegisterType(declaration=MARKER))
 

@@ -15,16 +15,16 @@ def test_following_the_steps_upgrades_every_node():
     versions_by_node["NODE2"]["installed"] = "0.10"
     for _ in range(3 * len(versions_by_node)):
         match next_steps(config, versions_by_node, NOW_MS)[-1].replace(":", "").split():
-            case [_, _, name, "/pause", *_]:
+            case [_, _, "drain", name, *_]:
                 config = made(config, drain(config, config.node_named(name)).update)
-            case [_, _, name, "/resume"]:
+            case [_, _, "resume", name]:
                 config = made(config, resume(config, config.node_named(name)))
             case ["On", name, *_]:
                 assert [each.name for each in config.nodes.values() if each.paused] == [name]
                 versions_by_node[name] = {"runs": "0.10", "installed": "0.10"}
                 restarted.append(name)
     assert restarted[:3] == ["NODE2", "NODE1", "NODE3"]
-    assert next_steps(replace(config, level=1), versions_by_node, NOW_MS)[0].startswith("cluster /upgrade")
+    assert next_steps(replace(config, level=1), versions_by_node, NOW_MS)[0].startswith("cluster upgrade finish")
     assert not next_steps(replace(config, level=LEVEL_MAX), versions_by_node, NOW_MS)
 
 

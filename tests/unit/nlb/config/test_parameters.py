@@ -116,7 +116,7 @@ def test_only_the_cluster_address_is_required() -> None:
         ("ClusterNetworkMask", "255.0.255.0", "the mask '255.0.255.0'"),
         ("ClusterNetworkMask", "0", "the mask '0'"),
         ("VirtualIPAddresses", ("192.0.2.11",), "give an address with its prefix"),
-        ("VirtualIPAddresses", ("192.0.2.10/24",), "192.0.2.10 is given more than once"),
+        ("VirtualIPAddresses", ("192.0.2.10/24",), "192.0.2.10 is listed as a virtual address more than once"),
         ("OperationMode", "broadcast", "give unicast, multicast or igmp"),
         ("ClusterNetworkAddress", "02:bf", "give one such as 02-bf-c0-00-02-0a"),
         ("ClusterNetworkAddress", "03-bf-c0-00-02-0a", "the mode unicast needs a unicast address"),
@@ -183,7 +183,7 @@ def test_duplicate_handling_priority_and_unmatched_scope_are_refused() -> None:
 
     lost = HostParameters(node="N1", host=HostId(1), weights=(RuleNumber(scope=nowhere, number=1),))
     (problem,) = validate_hosts(cluster, [lost])
-    assert "no port rule is meant by 26" in problem
+    assert "no port rule matches 26" in problem
 
 
 def test_a_team_needs_single_affinity() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from dataclasses import replace
 
@@ -53,7 +54,7 @@ def test_a_replica_with_a_negative_or_missing_score_is_not_promoted(agent, drive
 
     report = driven.wait_state(LEAD, ONLINE, FAILED)
     assert FAILED is report.state and "" == (tmp_path / "state").read_text()
-    assert words in report.detail and "/forceleader:NODE1" in report.detail
+    assert words in report.detail and re.search("resource promote .+ NODE1", report.detail)
 
 
 @pytest.mark.parametrize("forced", [False, True])

@@ -134,7 +134,7 @@ def test_only_data_that_contain_the_recorded_position_are_promoted(node: Node) -
     ):
         node.history = replace(node.history, position=replace(recorded, **change))
         report = node.promote()
-        assert FAILED is report.state and words in report.detail and "/forceleader:NODE1 /yes" in report.detail
+        assert FAILED is report.state and words in report.detail and " NODE1 --force" in report.detail
         assert is_standby(node)
 
     node.history = replace(node.history, position=recorded)
@@ -187,7 +187,7 @@ def test_a_restore_in_place_waits_for_confirmation_and_ends_at_its_target(node: 
     node.start(node.leader, node.epoch)
     for _ in range(3):
         node.answer(node.driver.wait(SyncSetRequested))
-    assert "/forceleader:NODE1 /yes" in node.log_text() and is_standby(node)
+    assert " NODE1 --force" in node.log_text() and is_standby(node)
 
     node.term, node.history = node.term + 1, replace(node.history, position=None)
     assert ONLINE is node.answer_until(node.leader, ONLINE, FAILED).state, node.log_text()
