@@ -151,6 +151,11 @@ def bare_reason(because: str) -> str:
     return str(because.fields.get("reason", because)) if isinstance(because, Message) else because
 
 
+def extended_reason(because: str, addition: str) -> Message:
+    """Append to a reason, so that :func:`bare_reason` includes the addition."""
+    return Message.of_parts((*parts_of(because), addition), {"reason": bare_reason(because) + addition})
+
+
 def message_to_plain(text: str) -> dict[str, Any]:
     """Return ``message`` and ``fields`` as JSON values, and ``parts`` if the message suggests a command or option."""
     plain = {"message": str(text), "fields": fields_of(text)}

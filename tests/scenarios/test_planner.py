@@ -387,7 +387,7 @@ def observe(scenario: dict[str, Any]) -> dict[str, Any]:
     for group in world.config.parallel_groups:
         places = [each.owned for each in world.config.instances_of(group.id) if each.owned is not None]
         assert len(places) == len(set(places)), "two instances on one node"
-    return {"plan": [line for line, _ in lines], "because": [reason for _, reason in lines], "then": owners}
+    return {"plan": [line for line, _ in lines], "because": [str(reason) for _, reason in lines], "then": owners}
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -50,7 +50,7 @@ from clussvc.groups.replica_users import READER_TYPE, reads_delayed_replica
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
-from clussvc.model.messages import Message
+from clussvc.model.messages import Message, extended_reason
 from clussvc.model.states import MoveCause
 from clussvc.resources.alternatives import permits_group
 from clussvc.resources.known_types import is_type_missing
@@ -180,10 +180,10 @@ def choose_target(
     needed = constraining_resources(config, resources)
     eligible, reasons, displaced = _eligible(config, group, needed, hosting, sorted(config.nodes.keys() - exclude))
     if not eligible:
-        because = _no_candidate_text(reasons, exclude) + force_hint(config, needed)
+        because = extended_reason(_no_candidate_text(reasons, exclude), force_hint(config, needed))
         able = (node for node in node_list(config, group) if reasons.get(node) == site_obstacle(config, group, node))
         if move := manual_move_command(config, group, able):
-            because += f"; to move it to another site, run: {move}"
+            because = extended_reason(because, f"; to move it to another site, run: {move}")
         return Choice(node=None, because=because, rejected=tuple(reasons.items()))
     network_failed, not_ready = failed_network_nodes(config, resources), unready_nodes(config, resources)
     failed = _failed_nodes(resources) if cause is MoveCause.RESOURCE_FAILURE else set()

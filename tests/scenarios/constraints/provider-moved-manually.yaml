@@ -11,4 +11,4 @@ steps:
   - start DB on NODE2
 then:
   DB: NODE2
-  APP: 'blocked, because it must run together with DB, which is on NODE2; NODE2 is not a possible owner of app; a manual move caused this, and it can run after: cluster group DB /moveto:NODE1'
+  APP: 'blocked, because it must run together with DB, which is on NODE2; NODE2 is not a possible owner of app; a manual move caused this, and it can run after: cluster group move DB NODE1'

@@ -9,5 +9,5 @@ event: [S1 dies, S1 is evicted]
 plan:
   - nobody takes SQL
 because:
-  - 'no node can take it: its owner was evicted, and SiteFailover is manual; to move it to another site, run: cluster group SQL /moveto:N1'
+  - 'no node can take it: its owner was evicted, and SiteFailover is manual; to move it to another site, run: cluster group move SQL N1'
 then: {SQL: null}

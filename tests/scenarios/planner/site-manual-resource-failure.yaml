@@ -9,5 +9,5 @@ event: [S2 dies, APP fails]
 plan:
   - deny SQL
 because:
-  - 'APP failed; but no other node can take it: it does not leave site South by itself, because SiteFailover is manual; S2 is down; to move it to another site, run: cluster group SQL /moveto:N1'
+  - 'APP failed; but no other node can take it: it does not leave site South by itself, because SiteFailover is manual; S2 is down; to move it to another site, run: cluster group move SQL N1'
 then: {SQL: S1}

@@ -28,7 +28,7 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
-from clussvc.model.messages import Message, bare_reason
+from clussvc.model.messages import extended_reason
 from clussvc.model.states import MoveCause, StartWait
 from clussvc.model.suggestions import command
 
@@ -67,8 +67,7 @@ def unblock(draft: Draft) -> None:
             if proposed is not None:
                 move = command("group", "move", proposed.members[0].name, config.node_name(proposed.target))
                 remedy = f"; a manual move caused this, and it can run after: {move}"
-                reason = bare_reason(blocked.because) + remedy
-                because = Message("{blocked}{remedy}", blocked=blocked.because, remedy=remedy, reason=reason)
+                because = extended_reason(blocked.because, remedy)
                 draft.blocked[draft.blocked.index(blocked)] = replace(blocked, because=because)
 
 
