@@ -16,6 +16,7 @@ from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_
 from clussvc.model.records import Selection
 from cluster_cli.main import execute
 from cluster_cli.verbs import overview
+from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 
 __all__ = ["cluster"]
@@ -60,7 +61,7 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
     assert step.endswith(f"undo that change: cluster config undo {undo}")
     assert step.strip() in cluster("/health", status=13)
 
-    cluster(f"{first.partition('Undo: cluster ')[2]} /yes")
+    linux_style(cluster, f"{first.partition('Undo: cluster ')[2]} --force")
     assert cluster.resource("APP").private["CommandLine"] == "/bin/true"
     assert "likely cause" not in cluster("explain WEB /changes")
 
@@ -163,7 +164,7 @@ def test_a_database_explains_why_its_replicas_are_out_of_sync(cluster):
     cluster.access.kill("NODE2")
     cause, step, further, *_ = cluster("explain SQL").splitlines()
     assert "(disk swap)" in cause and "(it was told to fail)" in cause
-    assert step.startswith("  Start NODE2; ") and step.endswith("promote 'SQL Leader' NODE") and start in further
+    assert step.startswith("  Start NODE2; ") and step.endswith("promote 'SQL Primary' NODE") and start in further
 
 
 def test_predictions_name_a_recent_failure_on_the_target_until_the_group_has_run_there(cluster, monkeypatch):

@@ -9,6 +9,7 @@ import pytest
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.levels import LEVEL_MAX
 from tests.cli import fake_access
+from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.test_confirmations import CANCELLED, answer
 
@@ -35,7 +36,7 @@ def level_sizes(cluster):
 
 
 def confirm(cluster):
-    cluster(re.search(r"cluster (node set NODE2 .*)", cluster("/update"))[1])
+    linux_style(cluster, re.search(r"cluster (node set NODE2 .*)", cluster("/update"))[1])
 
 
 def test_a_script_is_warned_and_the_upgrade_keeps_the_meaning(shared):

@@ -55,7 +55,7 @@ def test_an_encrypted_backup_is_restored(cluster, content):
 def test_the_linux_style_and_standard_input(cluster, monkeypatch):
     linux_style(cluster, "config backup c.age --passphrase-file pass")
     cluster("res APP /delete")
-    assert "--passphrase-file=FILE" in linux_style(cluster, "config restore c.age", status=2)
+    assert "--passphrase-file FILE" in linux_style(cluster, "config restore c.age", status=2)
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(Path("pass").read_bytes())))
     linux_style(cluster, "config restore c.age --passphrase-file -")
     assert cluster.resource("APP")

@@ -44,7 +44,7 @@ REFUSED = [
     (("node", "NODE1", "/priv", "Stie=North"), "use Site"),
     (("node", "NODE1", "/priv", "MetricsPort=9345"), "setting of the cluster"),
     (("network", "Cluster Network 1", "/priv", "PingTarget=10.0.0.9"), "use PingTargets"),
-    (("group", "Cluster Group", "/priv", "FailoverThreshold=3"), "/prop FailoverThreshold"),
+    (("group", "Cluster Group", "/priv", "FailoverThreshold=3"), "common property FailoverThreshold"),
     ((*APP, "/priv", "CommandLine=server --name 'x"), "cannot be split"),
     ((*APP, "/priv", "CommandLine=server >/var/log/x 2>&1"), "no shell is run"),
     ((*APP, "/priv", "CommandLine=PORT=80 server"), "put env in front"),
