@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.health.model import Health, Problem, Situation, command
+from clussvc.health.model import Health, Problem, Situation
+from clussvc.model.suggestions import command
 
 
 def operation_problems(situation: Situation) -> Iterator[Problem]:

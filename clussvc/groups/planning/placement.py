@@ -180,7 +180,7 @@ def choose_target(
     needed = constraining_resources(config, resources)
     eligible, reasons, displaced = _eligible(config, group, needed, hosting, sorted(config.nodes.keys() - exclude))
     if not eligible:
-        because = extended_reason(_no_candidate_text(reasons, exclude), force_hint(config, needed))
+        because: str = extended_reason(_no_candidate_text(reasons, exclude), force_hint(config, needed))
         able = (node for node in node_list(config, group) if reasons.get(node) == site_obstacle(config, group, node))
         if move := manual_move_command(config, group, able):
             because = extended_reason(because, f"; to move it to another site, run: {move}")

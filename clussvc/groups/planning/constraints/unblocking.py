@@ -66,8 +66,8 @@ def unblock(draft: Draft) -> None:
         else:
             if proposed is not None:
                 move = command("group", "move", proposed.members[0].name, config.node_name(proposed.target))
-                remedy = f"; a manual move caused this, and it can run after: {move}"
-                because = extended_reason(blocked.because, remedy)
+                advice = f"; a manual move caused this, and it can run after: {move}"
+                because = extended_reason(blocked.because, advice)
                 draft.blocked[draft.blocked.index(blocked)] = replace(blocked, because=because)
 
 
