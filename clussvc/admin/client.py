@@ -399,7 +399,10 @@ class ClusterClient:
                 lost = True
                 if attempt == ATTEMPTS_MAX or time.monotonic() >= until_s:
                     # The refusal's own sentence is about its attempt, and would claim that nothing was changed.
-                    detail = Message("the last attempt was refused with {last_code}", last_code=refused.report.code)
+                    fields = refused.report.fields
+                    cause = fields.get("detail") or fields.get("cause") or "no reason was given"
+                    template = "the last attempt was refused with {last_code}: {cause}"
+                    detail = Message(template, last_code=refused.report.code, cause=cause)
                     report = outcome_unknown(detail) if undecided else refused.report
                     raise CommandRefused(report) from refused
             except ClusterError as problem:

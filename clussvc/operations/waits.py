@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.model.suggestions import command
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 
 STATUS_PENDING: Final = 997
@@ -85,4 +86,4 @@ def rows_of(cluster: Cluster, groups: Sequence[str]) -> list[Mapping[str, Any]]:
 
 def explain_hint(row: Mapping[str, Any]) -> str:
     """Return the sentence that tells how to find out what happened to a group."""
-    return f'For the cause, run: cluster explain "{row["name"]}" /last'
+    return f"For the cause, run: {command('explain', row['name'], '--last')}"

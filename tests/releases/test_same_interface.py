@@ -29,6 +29,8 @@ CORRECTED_SINCE_0_3_0 = {
 CORRECTED_EXIT_CODES = {"0.2.0": CORRECTED_SINCE_0_2_0 | CORRECTED_SINCE_0_3_0, "0.3.0": CORRECTED_SINCE_0_3_0}
 
 CHANGED_OUTPUT = (
+    # A note, not a row. It suggests the Linux-style command now.
+    "Note: The cluster has two votes",
     r"cluster restype.* \| .* General ",  # The class is "Unknown" again, as in 0.2.0.
     r"cluster /ver(sion)? --output json \| \.(level|level_max|version) = ",
 )

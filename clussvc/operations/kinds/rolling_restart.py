@@ -39,7 +39,7 @@ def _plan(cluster: Planner, kind: str, name: str, step_limit_s: float | None) ->
     if step_limit_s is not None and not step_limit_s >= 0:
         raise Failed(87, "The limit of a step must be 0 s or more.", "bad-argument")
     if cluster.call(api.cluster.version()).get("level_max", 0) < 2:
-        message = "The answering node runs an earlier release, which cannot restart; use /offline and /online."
+        message = "The answering node runs an earlier release, which cannot restart; stop and start it instead."
         raise Failed(50, message, "not-supported")
     row = cluster.call(Owner.of(kind, name).status())[0]
     name, group = row["name"], row["name" if kind == "group" else "group"]

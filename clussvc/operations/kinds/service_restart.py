@@ -90,7 +90,7 @@ def restore_lease(run: Run) -> None:
         if present in (lease["during"], lease["before"]):
             run.change(api.cluster.set_properties([assigned(lease["name"], lease["before"])], []))
     except Failed as failed:
-        remedy = f"Failovers may be slow until you run: cluster /prop {lease['name']}={lease['before']}"
+        remedy = f"Failovers may be slow until you run: cluster config set {lease['name']}={lease['before']}"
         raise Failed(failed.status, f"The lease was not reverted. {failed.message} {remedy}", failed.code) from failed
 
 
@@ -121,7 +121,7 @@ def _request_restart(cluster: Cluster, node: str, process: str) -> dict[str, Any
     reply: dict[str, Any] = {**cluster.call(api.upkeep.restart(node, process))}
     if reply.get("never"):
         problem = f"The resources of {node} cannot keep running during a restart: {reply['never']}."
-        remedy = f"Use 'cluster node {node} /pause /drain /wait', and then 'systemctl restart clussvc' there."
+        remedy = f"Use 'cluster node drain {node} --wait', and then 'systemctl restart clussvc' there."
         raise Failed(INVALID_STATE, f"{problem}\n{remedy}", "not-in-place")
     return reply
 

@@ -54,4 +54,4 @@ def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, expiring: Path, 
 
     assert client.call("Cluster", "status")["name"] == "DEMO"
     assert f"expires on {SOON:%Y-%m-%d}" in client.notes[0]
-    assert "admincert" in client.notes[0]
+    assert "cluster certificate create" in client.notes[0]

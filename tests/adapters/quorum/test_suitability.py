@@ -119,12 +119,12 @@ def reserved_and_of_another_cluster(disk: MemoryDisk) -> None:
 FOREIGN = pytest.mark.parametrize(
     ("setting", "words"),
     [
-        (of_another_cluster, ["quorum disk of cluster 'OTHER'", OTHERS, "/force"]),
-        (of_an_older_generation, ["a quorum disk of this cluster", "generation 3", "/force"]),
+        (of_another_cluster, ["quorum disk of cluster 'OTHER'", OTHERS, "--force"]),
+        (of_an_older_generation, ["a quorum disk of this cluster", "generation 3", "--force"]),
         (with_a_damaged_superblock, ["damaged", "--resetquorumlog", "--force"]),
-        (with_data, ["holds data", "/force", "another disk"]),
-        (reserved, ["reserved by another machine", "0xabc", "/force clears"]),
-        (registered, ["registered by another machine", "0xac5, 0xac6, 0xac7, 0xac8 and others", "/force clears"]),
+        (with_data, ["holds data", "--force", "another disk"]),
+        (reserved, ["reserved by another machine", "0xabc", "--force clears"]),
+        (registered, ["registered by another machine", "0xac5, 0xac6, 0xac7, 0xac8 and others", "--force clears"]),
         (reserved_and_of_another_cluster, ["quorum disk of cluster 'OTHER'", "reserved by another machine", "0xabc"]),
     ],
     ids=lambda value: getattr(value, "__name__", None),

@@ -121,5 +121,5 @@ def test_an_in_place_restart_keeps_resources_running(cluster):
     first.config.write_text(f"{text}\nnonsense")
     refused = run_cli(cluster.lab[2].socket, ["node", "NODE1", "/restart"])
     first.config.write_text(text)
-    assert "could not be started again" in refused.stderr and "/drain" in refused.stderr
+    assert "could not be started again" in refused.stderr and "drain" in refused.stderr
     restore_timing(cluster)

@@ -71,7 +71,7 @@ def test_a_resource_can_look_up_its_providers(driver: Driver, tmp_path: Path) ->
     assert "IP 1 192.0.2.1 24 ['IP 1', 'IP 2']" == told[0]
     assert "the IP Address 'IP 1' has no property 'Adress'; it has Address, SubnetMask" == told[1]
     assert "'svc' depends on no resource of type Network Name" in report.detail
-    assert "/adddep:NAME" in report.detail
+    assert "cluster resource add-dependency" in report.detail
 
 
 # --- Waiting ----------------------------------------------------------------------------------------------------------
