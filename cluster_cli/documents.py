@@ -108,7 +108,9 @@ def parse_yaml(text: str) -> dict[str, Any]:
     except (yaml.YAMLError, RecursionError) as problem:
         raise ValueError(" ".join(str(problem).split())[:200] or "it is nested too deeply") from None
     if not isinstance(node, yaml.MappingNode):
-        raise ValueError(_odd_space(text.splitlines(), 0) or "it has no sections; 'cluster /export' shows the format")
+        raise ValueError(
+            _odd_space(text.splitlines(), 0) or "it has no sections; 'cluster config export' shows the format"
+        )
     reader = _Reader(max(VALUES_MAX, len(text)))
     try:
         found = reader.value(node)

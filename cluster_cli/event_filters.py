@@ -46,7 +46,7 @@ def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool)
 
 def _check_period(only: Mapping[str, Any]) -> None:
     if only.get("since_ms", 0) > only.get("until_ms", float("inf")):
-        message = "The period ends before it begins; swap /since and /until. An age such as 2h counts back from now."
+        message = "The period ends before it begins; swap the two times. An age such as 2h counts back from now."
         raise CommandFailed(87, message, "bad-argument")
 
 

@@ -1,5 +1,5 @@
-"""Runs one ``cluster`` command: parses it (:mod:`cluster_cli.grammar.syntax`) and dispatches it to
-:mod:`cluster_cli.commands`.
+"""Runs one cluster.exe line: parses it (:mod:`cluster_cli.grammar.syntax`) and calls the function of
+:mod:`cluster_cli.commands` that its action names.
 
 The exit code is the low eight bits of the Win32 status that cluster.exe would return, or 1 if those are zero for a
 failure. 0 is success, and 229 (status 997) means that the operation continues after the wait ended. The full status is
@@ -8,46 +8,24 @@ in the message and in ``--output json``.
 
 from __future__ import annotations
 
-import importlib
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Final, Protocol, cast
+from typing import Final
 
-from clussvc.admin.client import CommandRefused, certificate_folder
+from clussvc.admin.client import CommandRefused, certificate_folder, connect
+from clussvc.model import messages
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import masked_text
-from cluster_cli import render, secret_options, stops, streams
+from cluster_cli import commands, render, streams
+from cluster_cli.commands import DERIVED, running
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
-from cluster_cli.grammar.syntax import Invocation, SyntaxProblem, parse, split_list, suggestion, usage
+from cluster_cli.grammar.spec import Invocation
+from cluster_cli.grammar.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.grammar.windows import without_windows_options, without_windows_values
-from cluster_cli.session import CommandFailed, Session, WhatIfStop, report_of_error
-
-_MODULES: Final = {
-    "cluster": "cluster",
-    "node": "node",
-    "group": "group",
-    "resource": "resource",
-    "fence": "fence",
-    "mirror": "mirror.command",
-    "fileserver": "file_server.command",
-    "resourcetype": "restype",
-    "network": "network",
-    "netinterface": "network",
-    "simulate": "insight",
-    "explain": "insight",
-    "validate-timing": "insight",
-    "monitor": "monitor",
-    "events": "insight",
-    "validate": "validate",
-    "diagnose": "validate",
-    "stress": "stress",
-    "log": "logs",
-    "import": "importing",
-    "admincert": "certificates",
-}
-"""The module in ``cluster_cli.commands`` for each object. Only the one that is needed is imported."""
+from cluster_cli.lists import split_list
+from cluster_cli.session import CommandFailed, Session, report_of_error, wait_limit
 
 BAD_SYNTAX = 87
 
@@ -60,6 +38,7 @@ _WITHOUT_WHAT_IF: Final = {
     ("cluster", "backup"),
     ("cluster", "recover"),
     ("cluster", "startup"),
+    ("cluster", "testnotification"),
     ("node", "start"),
     ("node", "forcecleanup"),
     ("resourcetype", "check"),
@@ -81,10 +60,6 @@ _SINGLE_CLUSTER_OPTIONS: Final = (
 """Options that need a single cluster: a second would overwrite the first one's output, or never get its turn."""
 
 
-class _Commands(Protocol):
-    def run(self, invocation: Invocation, session: Session) -> render.Screen: ...
-
-
 def execute(
     args: tuple[str, ...],
     *,
@@ -97,31 +72,36 @@ def execute(
 
     ``on_failure`` may report a failure in its own way, and then returns the exit code.
     """
+    late_warnings: Sequence[str] = ()
 
     def show(found: render.Screen | Report) -> int:
         code = on_failure(found) if on_failure and isinstance(found, Report) else None
-        return _show(found, as_yaml if yaml else render.as_json if json else None) if code is None else code
+        if code is not None:
+            return code
+        for warning in late_warnings:
+            streams.print_error(f"Warning: {warning}")
+        return _show(found, as_yaml if yaml else render.as_json if json else None)
 
     try:
-        invocation = parse(args)
+        invocation = _parsed(args, socket_path)
     except SyntaxProblem as problem:
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
         return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
-    for warning in invocation.warnings:
+    # ``on_failure`` may run the line as another command, to which the warnings do not apply.
+    late_warnings = invocation.warnings if on_failure else ()
+    for warning in () if on_failure else invocation.warnings:
         streams.print_error(f"Warning: {warning}")
-    sessions = [
-        Session(target=each, socket_path=socket_path, json=json, stored_names=True) for each in _clusters(invocation)
-    ]
+    sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
     try:
         if invocation.wants_help:
             only = [each.name for each in invocation.options]
             general = invocation.object == "cluster" and not only
             streams.print_progress(
-                usage(None) if not args else _general_usage() if general else usage(invocation.object, only)
+                usage(None) if not args else _general_usage() if general else usage(invocation.spec, only)
             )
             return 0
-        invocation = secret_options.with_files_read(invocation)
+        invocation = with_secrets(invocation)
         return show(_run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions))
     except CommandFailed as failed:
         return show(failed.report)
@@ -136,6 +116,38 @@ def execute(
             for note in session.notes:
                 streams.print_error(f"Note on {session.target}: {note}" if sessions[1:] else f"Note: {note}")
             session.close()
+
+
+def _parsed(args: tuple[str, ...], socket_path: str | None) -> Invocation:
+    """Parse a line. The word of a derived object is the name of a cluster only if that cluster exists."""
+    derived = any(word.casefold() in DERIVED for word in args[:2])
+    try:
+        invocation = parse(args)
+    except SyntaxProblem:
+        if not derived:
+            raise
+        return parse(args, derived=True)
+    is_keyword = (
+        args[1:] and args[0].casefold() in DERIVED and not invocation.has("ipaddress") and not invocation.has("nodes")
+    )
+    return parse(args, derived=True) if is_keyword and not _is_cluster(args[0], socket_path) else invocation
+
+
+def _is_cluster(name: str, socket_path: str | None) -> bool:
+    try:
+        connect(name, socket_path=socket_path, plain=True).close()
+    except (ClusterError, CommandRefused) as problem:
+        return not isinstance(problem, ClusterError) or problem.code != "unknown-cluster"
+    return True
+
+
+def with_secrets(invocation: Invocation) -> Invocation:
+    """Read the files of /secretfile. That happens once, even if the line names several clusters."""
+    if not invocation.has("secret") and not invocation.has("secretfile"):
+        return invocation
+    from cluster_cli.grammar.properties import with_files_read
+
+    return with_files_read(invocation)
 
 
 def _clusters(invocation: Invocation) -> Sequence[str | None]:
@@ -195,23 +207,29 @@ def run_command(invocation: Invocation, session: Session) -> render.Screen:
     if session.whatif and (invocation.object, invocation.action.name) in _WITHOUT_WHAT_IF:
         message = f"/{invocation.action.name} does not support /whatif; nothing was done."
         raise CommandFailed(BAD_SYNTAX, message, "cannot-suppose")
-    session.confirmed = invocation.has("yes")
-    session.stops_before = None
+    session.confirmed, session.force = invocation.has("yes"), invocation.has("force")
+    session.waits = invocation.has("wait") and _may_wait(invocation)
+    session.timeout_s = wait_limit(invocation.argument("wait"), given=session.waits, default_s=None)
     if invocation.redundant:
-        from cluster_cli import redundant_options
+        from cluster_cli.grammar import redundant_options
 
         redundant_options.check(invocation, session)
-    commands = cast(_Commands, importlib.import_module(f"cluster_cli.commands.{_MODULES[invocation.object]}"))
-    try:
-        screen = commands.run(secret_options.with_marks(invocation, session), session)
-    except WhatIfStop:
-        pass
-    else:
-        if not session.collected:
-            return stops.with_outcome(invocation, session, screen)
-    from cluster_cli.commands import configuration
+    if invocation.object == "resource" and invocation.name and not invocation.has("create"):
+        group, type_ = invocation.argument("group"), invocation.argument("type")
+        if group or type_:
+            commands.resource.selected(session, invocation.name, group, type_, invocation.argument("node"))
+    declared = invocation.spec.option(invocation.action.name)
+    run = (declared and declared.run) or invocation.spec.run
+    assert run is not None, invocation.action.name
+    return running.run(session, lambda: run(session, invocation))
 
-    return configuration.what_if(session)
+
+def _may_wait(invocation: Invocation) -> bool:
+    """Return whether /wait belongs to the action. Otherwise it is ignored, with a warning."""
+    wait = invocation.spec.option("wait")
+    return wait is not None and not {"*", invocation.action.name, "drain" * invocation.has("drain")}.isdisjoint(
+        wait.actions
+    )
 
 
 def exit_code(status: int) -> int:
@@ -220,16 +238,17 @@ def exit_code(status: int) -> int:
 
 
 def _general_usage() -> str:
-    return usage(None) + "\n\n" + usage("cluster")
+    return usage(None) + "\n\n" + usage(OBJECT_KEYWORDS["cluster"])
 
 
 def _show(found: render.Screen | Report, formatter: Callable[[object], str] | None) -> int:
     if formatter:
         print(formatter(outcome_data(found)), flush=True)
     elif isinstance(found, Report):
-        streams.print_error(render.failure(found.status, found.message))
-    elif found.text:  # A successful change may print nothing.
-        print(render.printable(found.text), flush=True)
+        streams.print_error(render.failure(found.status, messages.render(found, messages.Syntax.CLUSTER_EXE)))
+    elif found.text or found.failure:  # A successful change may print nothing.
+        failure = found.failure and render.failure(found.status, found.failure)
+        print(render.printable("\n\n".join(filter(None, (found.text, failure)))), flush=True)
     return exit_code(found.status)
 
 

@@ -24,6 +24,8 @@ class Screen:
     data: Any
     status: int = 0
     """The command's Win32 status."""
+    failure: str = ""
+    """Why the command did not succeed, although it has output."""
 
 
 class Column(NamedTuple):
@@ -63,26 +65,13 @@ def _table(*columns: tuple[str, int]) -> Table:
     return Table(columns=tuple(Column(header=header, width=width) for header, width in columns))
 
 
-NODES: Final = Table(
-    columns=(
-        Column(header="Node", width=14),
-        Column(header="Node ID", width=7, align_right=True),
-        Column(header="Status", width=21),
-    )
-)
-GROUPS: Final = _table(("Group", 20), ("Node", 15), ("Status", 6))
-RESOURCES: Final = _table(("Resource", 20), ("Group", 20), ("Node", 15), ("Status", 6))
 CHECKPOINTS: Final = _table(("Path", 40), ("Saved On", 15), ("Bytes", 7))
-FENCES: Final = _table(("Fence Device", 20), ("Node", 15), ("Agent", 20), ("Action", 8), ("Order", 6))
 CERTIFICATES: Final = _table(("Name", 24), ("Key", 16), ("Role", 14), ("Status", 7))
 SESSIONS: Final = _table(
     ("Session", 12), ("Name", 16), ("Role", 13), ("Node", 10), ("From", 15), ("By", 11), ("Since", 20)
 )
 RELEASES: Final = _table(("Node", 15), ("Runs", 15), ("Installed", 15))
 RESOURCE_TEST: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
-RESOURCE_TYPES: Final = _table(("Resource Type", 20), ("Class", 10), ("Description", 40))
-NETWORKS: Final = _table(("Network", 20), ("Status", 11))
-INTERFACES: Final = _table(("Node", 14), ("Network", 20), ("Address", 15), ("Status", 11))
 
 KIND_HEADERS: Final[Mapping[str, str]] = {
     "cluster": "Cluster",
@@ -142,11 +131,6 @@ def _one_row(text: str) -> str:
 
 
 _ROW_ENDS: Final[Mapping[str, str]] = {"\n": "\\n", "\r": "\\r", "\t": "\\t", "\v": "\\v", "\f": "\\f"}
-
-
-def owner_lines(header: str, names: Iterable[str]) -> list[str]:
-    """Format a list of nodes under a header, as /listowners shows it."""
-    return [header, "-" * len(header), *names]
 
 
 def key_lines(pairs: Iterable[tuple[str, object]]) -> list[str]:

@@ -1,10 +1,9 @@
 """Decides whether a command line has the cluster.exe syntax or is a Linux-style command (:mod:`cluster_cli.verbs`).
 
-A line that the cluster.exe grammar accepts keeps that meaning, whatever its objects are called. Only ``--help`` and
-``--``, which cluster.exe does not have, select a Linux-style command although the grammar accepts the other words. The
-decision depends on the words alone, never on which clusters or groups exist. The exception is ``rebalance`` with
-options that both syntaxes have: it is the command unless a cluster has that name. ``mirror list`` always lists, because
-no release has given it another meaning.
+A line that the cluster.exe grammar accepts keeps that meaning, whatever its objects are called. If it fails because it
+took a command's word for the name of an object or a cluster that does not exist, as ``group list`` does, it is run as
+that command. Only ``--help`` and ``--``, which cluster.exe does not have, select a command at once. ``mirror list``
+always lists, because no release has given it another meaning.
 """
 
 from __future__ import annotations
@@ -13,12 +12,10 @@ import itertools
 from collections.abc import Sequence
 from typing import Final
 
-from clussvc.admin.client import CommandRefused, connect
-from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import masked_text
-from cluster_cli import execution, impact, streams
-from cluster_cli.grammar.syntax import SyntaxProblem, parse
+from cluster_cli import execution, streams
+from cluster_cli.grammar.syntax import SyntaxProblem, is_option, parse
 
 _WITH_ONE_LINE_ERRORS: Final = ("explain", "simulate")
 """Commands that cluster.exe lacks, and that both syntaxes share if the line has no option with a slash."""
@@ -76,15 +73,16 @@ def run_linux_style(args: Sequence[str]) -> int:
 
 def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: str | None = None) -> int:
     """Run a line of the cluster.exe syntax. If it fails and resembles a Linux-style command, point to that command."""
-    if _means_rebalance(words, socket_path):
-        output_option = () if output == "text" else ("--output", output)
-        return run_linux_style([*words, *output_option, *(("--socket", socket_path) if socket_path else ())])
-    as_data = output in ("json", "yaml")
 
     def on_failure(report: Report) -> int | None:
-        return _answer_mistake(words, report, socket_path, as_data=as_data)
+        options = (
+            *(() if output in ("text", "table") else ("--output", output)),
+            *(("--socket", socket_path) if socket_path else ()),
+        )
+        return _answer_mistake(words, report, options, as_data=as_data)
 
-    has_options = any(word.startswith("/") for word in words)
+    as_data = output in ("json", "yaml")
+    has_options = any(is_option(word) and word.startswith("/") for word in words)
     return execution.execute(
         words,
         json=as_data,
@@ -94,25 +92,7 @@ def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: s
     )
 
 
-def _means_rebalance(words: Sequence[str], socket_path: str | None) -> bool:
-    """Return whether the line is a valid ``cluster rebalance``, and no cluster named "rebalance" is known."""
-    if not words or words[0] != "rebalance":
-        return False
-    import click
-
-    from cluster_cli.verbs import program
-
-    try:
-        program.parameters(words)
-        connect(words[0], socket_path=socket_path, plain=True).close()
-    except (click.ClickException, CommandRefused):
-        return False
-    except ClusterError as error:
-        return error.code == "unknown-cluster"
-    return False
-
-
-def _answer_mistake(words: Sequence[str], report: Report, socket_path: str | None, *, as_data: bool) -> int | None:
+def _answer_mistake(words: Sequence[str], report: Report, options: Sequence[str], *, as_data: bool) -> int | None:
     """Answer a failed line that was meant as a Linux-style command, and return the exit code; None for any other.
 
     A valid cluster.exe line keeps its exit code in scripts, which may use it to test whether an object exists.
@@ -120,6 +100,9 @@ def _answer_mistake(words: Sequence[str], report: Report, socket_path: str | Non
     from cluster_cli.verbs import errors, mistakes, program
 
     accepted = _is_accepted(words)
+    misread = accepted and (report.code == "unknown-cluster" or mistakes.names_missing_object(words, report.code))
+    if misread and program.is_valid(words):
+        return run_linux_style([*words, *options])
     message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
     if not message:
         if as_data or not words or words[0] not in _WITH_ONE_LINE_ERRORS:
@@ -129,8 +112,5 @@ def _answer_mistake(words: Sequence[str], report: Report, socket_path: str | Non
     if as_data:
         streams.print_error(f"Note: {masked_text(message)}")
         return None
-    is_list = mistakes.names_missing_object(words, report.code) and program.split(words).path[-1] == "list"
-    if is_list and impact.at_terminal():
-        return run_linux_style([*words, "--all", *(("--socket", socket_path) if socket_path else ())])
     errors.print_failure(masked_text(message))
     return execution.exit_code(report.status) if accepted else errors.ExitCode.USAGE

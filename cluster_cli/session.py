@@ -21,6 +21,8 @@ STATUS_PENDING = 997
 """The wait ended but the operation continues (ERROR_IO_PENDING)."""
 STATUS_RESOURCE_FAILED = 5038
 STATUS_CANCELLED = 1223
+STATUS_UNHEALTHY = 3
+"""The result of --check."""
 
 CHANGES_AT_ONCE = 500
 """The service's limit for one request."""
@@ -44,6 +46,13 @@ class CommandFailed(Exception):
         self.report = Report(code=code, status=status, message=message)
 
 
+class UsageError(CommandFailed):
+    """The arguments of a command do not fit together."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(87, message, "bad-argument")
+
+
 @unique
 class WaitState(Enum):
     """The state of an operation that a command waits for."""
@@ -53,7 +62,7 @@ class WaitState(Enum):
     FAILED = "failed"
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(kw_only=True)
 class Session:
     """One run of the program."""
 
@@ -64,8 +73,13 @@ class Session:
     """The reason for this command, for the event history."""
     request: str = ""
     """The request id of the last change, with which its outcome can be looked up."""
-    stored_names: bool = False
-    """Exports have the stored names of resource types instead of their aliases, as the cluster.exe syntax needs."""
+    linux: bool = False
+    """The output has the tables, units and option names of the Linux style, and not those of cluster.exe."""
+    force: bool = False
+    """--force was given."""
+    waits: bool = False
+    """The user said how long to wait: ``timeout_s``, or without limit if that is None."""
+    timeout_s: float | None = None
     whatif: bool = False
     """Changes are only collected, not made."""
     on_risk: Literal["warn", "refuse", "proceed"] = "warn"
@@ -78,8 +92,8 @@ class Session:
     """Prints a progress line. It is not used with JSON output."""
     print_warning: Callable[[str], None] = streams.print_error
     """Prints a warning at once, before the change is made."""
-    format_event: Callable[[Mapping[str, Any]], str] | None = None
-    """Formats the events of /follow, instead of the cluster.exe format."""
+    sent: list[Change] = field(default_factory=list)
+    """The changes that were made."""
     stops: Mapping[str, Any] = field(default_factory=dict)
     """The latest answer of ``Cluster.stops``."""
     stops_before: Mapping[str, Any] | None = None
@@ -101,13 +115,14 @@ class Session:
     def call(self, query: Query[R], *, fresh: bool = False) -> R:
         """Run a query."""
         self._require(query.object)
-        return self.client.send(query, fresh=fresh)
+        try:
+            return self.client.send(query, fresh=fresh)
+        except AttributeError as missing:
+            raise _not_supported() from missing
 
     def _require(self, object_: str) -> None:
         if object_ in ("Insight", "Upkeep") and not self.has_insight:
-            raise CommandFailed(
-                50, "The answering node runs an earlier release, which does not support this command.", "not-supported"
-            )
+            raise _not_supported()
 
     @property
     def has_insight(self) -> bool:
@@ -120,10 +135,30 @@ class Session:
         self._version = self._version or self.client.send(api.cluster.version())
         return bool(self._version.get("level_max", 0) >= 2)
 
+    @property
+    def level(self) -> int:
+        """The cluster's functional level."""
+        return int(self.call(api.cluster.version()).get("level", 0))
+
+    def limit_s(self, default_s: float | None = None) -> float | None:
+        """Return how long the command waits; None is without limit."""
+        return self.timeout_s if self.waits else default_s
+
+    def option(self, name: str) -> str:
+        """Spell a Linux-style option in the user's syntax, for a message."""
+        return f"--{name}" if self.linux else f"/{'yes' if name == 'force' else name.replace('-', '')}"
+
+    def require_force(self, risk: str) -> None:
+        """Refuse a change that is always risky, unless it is confirmed or a dry run."""
+        if self.on_risk == "refuse" and not self.whatif:
+            self.accept_risks([risk])
+
     def require_level_2_release(self) -> None:
         """Raise CommandFailed if the node's release does not know the features of functional level 2."""
         if not self.has_impact:
-            message = "The answering node runs an earlier release. Upgrade every node, then run 'cluster /upgrade'."
+            message = (
+                "The answering node runs an earlier release. Upgrade every node, then run 'cluster upgrade finish'."
+            )
             raise CommandFailed(50, message, "not-supported")
 
     def refuse_unconfirmed_risks(self) -> None:
@@ -162,7 +197,7 @@ class Session:
         if not risks or self.on_risk == "proceed":
             return
         if self.on_risk == "refuse":
-            message = f"{' '.join(risks)} Nothing was changed; add --force to do it anyway."
+            message = f"{' '.join(risks)} Nothing was changed; add {self.option('force')} to do it anyway."
             raise CommandFailed(STATUS_CANCELLED, message, "needs-force")
         if self._needs_confirmation and not self.confirmed and (self.json or not impact.at_terminal()):
             message = f"{' '.join(risks)} Nothing was changed; add /yes to do it anyway."
@@ -183,6 +218,13 @@ class Session:
         for start in range(0, len(changes), size):
             self._send(api.cluster.change_many([*changes[start : start + size]]))
 
+    def change_all(self, changes: Sequence[Change]) -> None:
+        """Make one change as it is, and several atomically."""
+        if len(changes) == 1:
+            self.change(changes[0])
+        else:
+            self.change_many(changes)
+
     def preview(self) -> Any:
         """Return what the collected changes would change, and their consequences."""
         gathered, self.collected = self.collected, []
@@ -201,11 +243,16 @@ class Session:
             self._client.notes[:] = notes
         return dict(self.stops)
 
-    def _send(self, change: Change) -> None:
-        """Make a change with the reason. A node of an earlier release refuses that keyword, so retry without it."""
+    def begin_change(self) -> None:
+        """Choose the request id of the next change, and remember which stops were known before the first."""
         if self.stops_before is None:
             self.stops_before = self.query_stops()
         self.request = os.urandom(12).hex()
+
+    def _send(self, change: Change) -> None:
+        """Make a change with the reason. A node of an earlier release refuses that keyword, so retry without it."""
+        self.sent += change.argument("changes") if change.is_a(api.cluster.change_many) else [change]
+        self.begin_change()
         try:
             self.client.send(change, request_id=self.request, reason=self.reason)
         except CommandRefused as refused:
@@ -219,6 +266,16 @@ class Session:
         """Print a progress line, except with JSON output or /whatif."""
         if not self.json and not self.whatif:
             self.print_progress(line)
+
+    def busy(self, label: str) -> None:
+        """Show at a terminal what the command is doing, while it prints nothing else."""
+
+    def watch(self, operation: str, name: str) -> None:
+        """Add to that line what this operation of ``Cluster.progress`` is waiting for."""
+
+    def paint(self, text: str, tone: str) -> str:
+        """Return the text in the colour of a state or health."""
+        return text
 
     def note(self, sentence: str) -> None:
         """Add a note to the text output. With JSON output, the information is in the data."""
@@ -266,13 +323,19 @@ class Session:
             time.sleep(POLL_INTERVAL_S)
 
 
+def _not_supported() -> CommandFailed:
+    return CommandFailed(
+        50, "The answering node runs an earlier release, which does not support this command.", "not-supported"
+    )
+
+
 def wait_limit(argument: str | None, *, given: bool, default_s: float | None) -> float | None:
     """Return the timeout of ``/wait[:s]``, or ``default_s`` if the option was not given."""
     if not given:
         return default_s
     if not argument:
         return None
-    limit_s = amount_of("wait", argument, "s")
+    limit_s = amount_of("/wait", argument, "s")
     if limit_s > 86_400:
         raise CommandFailed(87, f"/wait:{argument} is longer than a day; use /wait alone for no limit.", "bad-argument")
     return float(limit_s)
@@ -283,9 +346,9 @@ def amount_of(option: str, argument: str, unit: str) -> int:
     try:
         amount = units.parse(argument, unit)
     except ValueError as error:
-        raise CommandFailed(87, f"/{option}: {error}.", "bad-argument") from error
+        raise CommandFailed(87, f"{option}: {error}.", "bad-argument") from error
     if amount < 0:
-        raise CommandFailed(87, f"/{option}:{argument} is negative; give 0 or more.", "bad-argument")
+        raise CommandFailed(87, f"{option}: {argument} is negative; give 0 or more.", "bad-argument")
     return amount
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import secrets
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from typing import Any
@@ -15,7 +16,6 @@ from clussvc.model.ids import NODES_MAX
 from clussvc.model.settings import find_profile
 from clussvc.setup.node_config import DEFAULT_PORT
 from cluster_cli import ssh
-from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.session import CommandFailed
 
 
@@ -39,10 +39,16 @@ class Survey:
         ]
 
 
-def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] = ()) -> Survey:
-    """Inspect the machines of ``/nodes`` and the networks between them, without changing anything."""
-    hosts = list(filter(None, split_list(invocation.argument("nodes") or "")))
-    port, token = invocation.argument("port") or str(DEFAULT_PORT), secrets.token_hex(16)
+def survey(
+    machines: Sequence[str],
+    given_port: str | None,
+    profile: str | None,
+    cluster: str = "",
+    subnets: tuple[str, ...] = (),
+) -> Survey:
+    """Inspect the machines and the networks between them, without changing anything."""
+    hosts = list(filter(None, machines))
+    port, token = given_port or str(DEFAULT_PORT), secrets.token_hex(16)
     if not 0 < len(hosts) <= NODES_MAX or not port.isdecimal() or not 0 < int(port) < 65_536:
         raise CommandFailed(87, f"Name 1 to {NODES_MAX} machines, and a port from 1 to 65535.", "bad-argument")
     with ThreadPoolExecutor(len(hosts)) as pool, contextlib.ExitStack() as stack:
@@ -74,7 +80,7 @@ def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] =
             queries,
         )
         paths = [path for each in measured for path in each["ways"]]
-    timing = find_profile(invocation.argument("profile") or candidates.timing_for(facts, paths).setting)
+    timing = find_profile(profile or candidates.timing_for(facts, paths).setting)
     found = worst_first(
         [*candidates.candidate_findings(facts, networks, listeners, timing), *path_findings(paths, timing.lease_ms)]
     )

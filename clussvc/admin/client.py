@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Any, cast, overload
 from clussvc.admin import chunking
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
 from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES
+from clussvc.admin.wire import POLL_EVENTS_MAX as POLL_EVENTS_MAX
 from clussvc.api.requests import Change, Query, R, Start, declaration_of
 from clussvc.api.requests import plain as plain_request
 from clussvc.model.errors import ClusterError

@@ -1,4 +1,4 @@
-"""``cluster /adopt``: bring offline groups online on the nodes where their services already run."""
+"""``cluster config adopt``: bring offline groups online on the nodes where their services already run."""
 
 from __future__ import annotations
 
@@ -9,9 +9,13 @@ from clussvc import api
 from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
-from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, wait_limit
+from cluster_cli.session import (
+    STATUS_PENDING,
+    STATUS_RESOURCE_FAILED,
+    CommandFailed,
+    Session,
+)
 
 WAIT_S: Final = 300.0
 _STATUS_INVALID_STATE: Final = 5023
@@ -23,14 +27,14 @@ _UNFENCED: Final = (
 )
 
 
-def adopt(invocation: Invocation, session: Session) -> Screen:
+def adopt(session: Session, names: Sequence[str]) -> Screen:
     """Probe all nodes, and take over the running services without restarting them."""
-    limit_s = wait_limit(invocation.argument("wait"), given=invocation.has("wait"), default_s=WAIT_S)
+    limit_s = session.limit_s(WAIT_S)
     if limit_s == 0:
         raise CommandFailed(87, "Adoption has several steps and must wait for them; allow it time.", "bad-argument")
     if session.call(api.cluster.version()).get("level", 0) < 2:
-        raise CommandFailed(50, "Adoption needs functional level 2; run 'cluster /upgrade'.", "not-supported")
-    found = session.call(api.insight.adoption([*split_list(invocation.action.argument or "")]))
+        raise CommandFailed(50, "Adoption needs functional level 2; run 'cluster upgrade finish'.", "not-supported")
+    found = session.call(api.insight.adoption([*names]))
     if found["problems"]:
         message = "\n".join([*found["problems"], "Nothing was changed."])
         raise CommandFailed(_STATUS_INVALID_STATE, message, "cannot-adopt")

@@ -1,4 +1,4 @@
-"""``cluster events /availability``: the uptime and downtime of each group over a period."""
+"""``cluster availability``: the uptime and downtime of each group over a period."""
 
 from __future__ import annotations
 
@@ -11,8 +11,13 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.service_log.lines import format_duration, format_time
 from cluster_cli import render
+from cluster_cli.commands import events
+from cluster_cli.commands.declaration import argument, query
+from cluster_cli.commands.kinds import (
+    GROUP,
+)
 from cluster_cli.render import Column, Screen, Table
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import Session
 
 FIGURES: Final = ("Available", "Unplanned", "Planned", "Outages", "Longest", "Observed")
 TABLE: Final = Table(
@@ -20,14 +25,16 @@ TABLE: Final = Table(
 )
 
 
-def show(session: Session, only: Mapping[str, Any], *, as_csv: bool) -> Screen:
-    """Show the availability of the groups and in the period that the event filter ``only`` selects."""
-    version = session.call(api.cluster.version())
-    if version.get("level_max", 0) < 2:
-        message = "The answering node runs an earlier release, which does not report availability."
-        raise CommandFailed(50, message, "not-supported")
-    period = only.get("since_ms", 0), only.get("until_ms", 0)
-    data = session.call(api.insight.availability(*period, only.get("object", "")))
+@query("availability show")
+@argument("group", GROUP, required=False)
+@events.PERIOD
+@events.CSV
+def show(session: Session, group: str | None, since_ms: int | None, until_ms: int | None, as_csv: bool) -> Screen:
+    """Show the availability of all groups or of one.
+
+    Without --since, the period is the last 30 days.
+    """
+    data = session.call(api.insight.availability(since_ms or 0, until_ms or 0, group or ""))
     for note in data["notes"]:
         session.note(note)
     if as_csv:

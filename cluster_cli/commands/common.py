@@ -1,30 +1,43 @@
-"""Helpers shared by the commands: listing and changing properties, and waiting for operations."""
+"""Helpers shared by the commands: common parameters, listings, and waiting for outcomes."""
 
 from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
 
-from clussvc import api
-from clussvc.api.owners import Owner
-from clussvc.api.requests import Change, R
+from clussvc.api.requests import R
+from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
-from clussvc.model.security.secrets import SECRET_PROPERTIES
-from cluster_cli import polling, render, secret_options
-from cluster_cli.grammar.syntax import Invocation, Option
-from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, WaitState, wait_limit
-
-_MAY_STOP_GROUPS = frozenset(
-    {"firmdependencies", "firmlocaldependencies", "nodeconditions", "enabled", "priority", "uses", "limits"}
+from cluster_cli import polling
+from cluster_cli.commands.declaration import IGNORED, argument, flag, option, together
+from cluster_cli.commands.kinds import (
+    TEXT,
+    TIME,
+    Word,
 )
-"""The common properties whose new value can stop a running group, or let a waiting group displace one."""
+from cluster_cli.output import tables
+from cluster_cli.render import Screen
+from cluster_cli.session import (
+    STATUS_PENDING,
+    STATUS_RESOURCE_FAILED,
+    CommandFailed,
+    Session,
+    UsageError,
+    WaitState,
+)
 
-WAIT_FOR_MONITORS_S = 10.0
-"""How long /forcecleanup waits by default for resource monitors to exit."""
-WAIT_S_MAX = 86_400.0
+LIST_PARAMETERS: Final = together(
+    argument("pattern", TEXT, required=False), flag("--all", "List all, which is the default.", IGNORED)
+)
+EXPLAIN_OPTIONS: Final = together(
+    flag("--last", "Explain its last outage."),
+    option("--at", TIME, "Explain its state at that time.", "at_ms"),
+    flag("--changes", "Show who changed its properties."),
+    flag("--refusals", "Show the changes that were refused within 24 hours, and why."),
+)
 
 
 def service_program(args: Sequence[str], *, quiet: bool = False) -> list[str]:
@@ -51,60 +64,28 @@ def service_program(args: Sequence[str], *, quiet: bool = False) -> list[str]:
     return (finished.stdout or "").splitlines()
 
 
-def properties(
-    invocation: Invocation, session: Session, kind: str, *, only: Iterable[Mapping[str, Any]] | None = None
-) -> Screen:
-    """Show or change common or private properties. ``only`` limits a listing to the objects of these status rows."""
-    option = invocation.action
-    private = option.name == "privproperties"
-    owner = Owner.of(kind, invocation.name)
-    if private and (marks := secret_options.secret_names(invocation)):
-        return _change_secrets(option, session, owner, marks)
-    if option.assignments or option.names:
-        return change(option, session, owner, private=private)
-    lines = session.call(owner.properties(private=private))
-    if only is not None:
-        selected = {row["name"] for row in only}
-        lines = [line for line in lines if line["object"] in selected]
-    title_name = str(session.call(api.cluster.version())["cluster"]) if kind == "cluster" else invocation.name or ""
-    noun = "private properties" if private else "properties"
-    subject = f"'{title_name}'" if title_name else f"all {render.KIND_NAMES[kind]}s"
-    text = render.titled(f"Listing {noun} for {subject}:", render.property_lines(kind, lines, title_name))
-    return Screen(text=text, data=lines)
+def converted(name: str, kind: Word, text: str) -> Any:
+    """Convert the value of an argument or option. Raises UsageError."""
+    try:
+        return kind.convert(text)
+    except ValueError as error:
+        raise UsageError(f"{name}: {error}.") from error
 
 
-def change(option: Option, session: Session, owner: Owner, *, private: bool) -> Screen:
-    """Set or reset the properties that the option names."""
-    if not private:
-        assess_properties(option, session, owner)
-    session.change(owner.set(option.assignments, option.names, private=private))
-    changed = [one.name for one in option.assignments] or list(option.names)
-    return Screen(text="", data={"changed": changed})
+def matching(session: Session, kind: str, rows: Sequence[Mapping[str, Any]], pattern: str | None) -> Screen:
+    """List the objects whose names match a shell pattern, ignoring case."""
+    if pattern:
+        rows = [row for row in rows if _matches(kind, row["name"], pattern.casefold())]
+        if not rows:
+            session.note(f"No name matches {pattern!r}. A pattern must match the whole name; * stands for any text.")
+    return tables.screen(session, kind, rows)
 
 
-def assess_properties(option: Option, session: Session, owner: Owner) -> None:
-    """Warn, ask or refuse if a change of common properties would cause an outage."""
-    names = {each.casefold() for each in (*option.names, *(one.name for one in option.assignments))}
-    if owner.kind in ("group", "node", "resource") and names & _MAY_STOP_GROUPS and not session.whatif:
-        session.assess([owner.set(option.assignments, option.names, private=False)])
+def _matches(kind: str, name: str, pattern: str) -> bool:
+    import fnmatch
 
-
-def _change_secrets(option: Option, session: Session, owner: Owner, marks: list[str]) -> Screen:
-    """Mark private properties as secret and set them in one step, so that no event shows a value unmasked."""
-    present = next(
-        line["value"] for line in session.call(owner.properties(private=False)) if line["name"] == SECRET_PROPERTIES
-    )
-    assert isinstance(present, list)
-    changes: list[Change] = [owner.set([secret_options.marks_assignment([*present, *marks])], private=False)]
-    if option.assignments or option.names:
-        changes.append(owner.set(option.assignments, option.names, private=True))
-    session.change_many(changes)
-    return Screen(text="", data={"changed": [*dict.fromkeys((*(one.name for one in option.assignments), *marks))]})
-
-
-def wait_timeout(invocation: Invocation, default_s: float | None) -> float | None:
-    """Return the timeout of this command's wait."""
-    return wait_limit(invocation.argument("wait"), given=invocation.has("wait"), default_s=default_s)
+    names = (name, display_name(name)) if kind == "resourcetype" else (name,)
+    return any(fnmatch.fnmatchcase(one, pattern) or one == pattern for one in map(str.casefold, names))
 
 
 def wait_and_show(
@@ -122,6 +103,8 @@ def wait_for_outcome(
 ) -> tuple[WaitState, str]:
     """Wait for an operation, and return its state with an explanation in case it is not done."""
     alone = isinstance(about, str)
+    if isinstance(about, str):
+        session.watch(operation, about)
     try:
         answer = session.client.wait_for(operation, *([about] if alone else about), limit_s=limit_s)
     except ClusterError as problem:
@@ -154,8 +137,7 @@ def with_outcome(progress: WaitState, reason: str, screen: Screen) -> Screen:
         status, message = STATUS_RESOURCE_FAILED, reason
     else:
         status, message = STATUS_PENDING, f"{reason} The operation continues; this command has stopped waiting."
-    text = f"{screen.text}\n\n{render.failure(status, message)}"
-    return Screen(text=text, data=screen.data, status=status)
+    return replace(screen, status=status, failure=message)
 
 
 def single(lines: Sequence[R]) -> R:
@@ -163,6 +145,11 @@ def single(lines: Sequence[R]) -> R:
     if len(lines) != 1:
         raise CommandFailed(1, "The cluster service did not return exactly one object.", "bad-answer")
     return lines[0]
+
+
+def deleted(session: Session, what: str) -> Screen:
+    """Confirm a deletion, which cluster.exe does not."""
+    return done(tables.text(f"Deleted {what}.") if session.linux else "", {"done": ""})
 
 
 def done(text: str, data: object = None) -> Screen:

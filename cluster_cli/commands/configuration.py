@@ -1,24 +1,36 @@
-"""``cluster /export``, ``/apply``, ``/restore`` and ``/undo``: the whole configuration as a file, and rollback."""
+"""``cluster config``: the whole configuration as a file, and rollback."""
 
 from __future__ import annotations
 
 import json
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.admin.client import CommandRefused
+from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.model.errors import ClusterError
-from clussvc.model.records import Selection
 from clussvc.model.reports import Report
-from cluster_cli import differences, documents, history_time, impact, render
-from cluster_cli.commands import insight, maintenance
-from cluster_cli.grammar.syntax import Invocation
+from cluster_cli import commands, history_time, impact, render
+from cluster_cli.commands import common, properties
+from cluster_cli.commands.declaration import argument, change, flag, option, query
+from cluster_cli.commands.kinds import (
+    FILE,
+    GROUP,
+    NODE,
+    TIME,
+    Word,
+)
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session, report_of_error
+from cluster_cli.session import (
+    STATUS_CANCELLED,
+    CommandFailed,
+    Session,
+    UsageError,
+    report_of_error,
+)
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
@@ -39,33 +51,41 @@ _Compare = Callable[[], Mapping[str, Any]]
 """Returns the difference that is left."""
 
 
-def export(invocation: Invocation, session: Session) -> Screen:
-    """Write the configuration to a file, or show it."""
-    if invocation.has("schema"):
-        return _export_schema(invocation.argument("export"), session)
-    if invocation.has("nodefaults") and not session.has_impact:
-        message = "The answering node runs an earlier release, which always exports the defaults; omit /nodefaults."
-        raise CommandFailed(50, message, "not-supported")
-    name = invocation.argument("export")
-    options = {"defaults": False} if invocation.has("nodefaults") else {}
-    prints_data = session.json and name in (None, "", "-")
-    if session.has_impact and not (session.stored_names or prints_data):
-        options["aliases"] = True
-    document = session.call(api.configuration.export(**options))
-    return _write(name, "The configuration", document, documents.to_yaml(document), session)
+_PRUNE: Final = flag("--prune", "Delete the objects that are not in the file.")
+_PASSPHRASE: Final = option(
+    "--passphrase-file", FILE, "The passphrase of an encrypted backup; - is standard input.", "source"
+)
+
+properties.declare("config", "cluster")
 
 
-def _export_schema(name: str | None, session: Session) -> Screen:
-    try:
-        schema = session.call(api.configuration.schema())
-    except AttributeError as error:
-        message = "The answering node runs an earlier release, which has no schema; upgrade it first."
-        raise CommandFailed(50, message, "not-supported") from error
-    return _write(name, "The schema", schema, json.dumps(schema, indent=2) + "\n", session)
+@query("config export")
+@argument("file", FILE, required=False)
+@flag("--no-defaults", "Omit the values that equal their defaults.")
+def export(session: Session, file: str | None, no_defaults: bool) -> Screen:
+    """Write the configuration as YAML, without secrets."""
+    from cluster_cli import documents
+
+    if no_defaults:
+        session.require_level_2_release()
+    # Programs and the cluster.exe syntax get the stored names of resource types.
+    aliases = session.linux and session.has_impact and not (session.json and file in (None, "", "-"))
+    document = session.call(api.configuration.export(defaults=not no_defaults, aliases=aliases))
+    return _write(file, "The configuration", document, documents.to_yaml(document), session)
+
+
+@query("config schema")
+@argument("file", FILE, required=False)
+def schema(session: Session, file: str | None) -> Screen:
+    """Write the JSON Schema of the configuration, for editors."""
+    described = session.call(api.configuration.schema())
+    return _write(file, "The schema", described, json.dumps(described, indent=2) + "\n", session)
 
 
 def _write(name: str | None, what: str, document: Any, text: str, session: Session) -> Screen:
     """Write an export to a file, or show it."""
+    from cluster_cli import documents
+
     if not name or name == "-":
         return Screen(text=text.rstrip("\n"), data=document)
     if documents.is_backup(name):
@@ -77,33 +97,111 @@ def _write(name: str | None, what: str, document: Any, text: str, session: Sessi
     return Screen(text=f"{what} was written to {name}.", data={"file": name})
 
 
-def apply(invocation: Invocation, session: Session) -> Screen:
-    """Show the difference from a file, and apply it after confirmation."""
-    name = invocation.argument("apply") or ""
-    return _apply_document(invocation, session, documents.read(name), invocation.has("prune"))
+@change("config apply")
+@argument("file", FILE)
+@_PRUNE
+def apply(session: Session, file: str, prune: bool) -> Screen:
+    """Make the configuration match an exported file.
+
+    The FILE - is standard input. --dry-run shows the difference.
+    """
+    from cluster_cli import documents
+
+    document = documents.read(file)
+    session.busy("Applying the configuration...")
+    return apply_document(session, document, prune)
 
 
-def restore(invocation: Invocation, session: Session) -> Screen:
-    """Restore the configuration as it was at an event, at a time, or in a backup."""
-    text = invocation.argument("restore") or ""
-    if not text.isdecimal() and ("/" in text or text.endswith((".zip", ".age")) or Path(text).is_file()):
-        document = _backup_document(Path(text).expanduser(), maintenance.passphrase_of(invocation), session)
-        return _apply_document(invocation, session, document, invocation.has("prune"))
-    if invocation.has("passphrasefile"):
-        message = f"/passphrasefile needs a backup file, but {text} is not a file; check its name."
-        raise CommandFailed(87, message, "bad-argument")
-    if invocation.has("prune"):
-        session.note("/prune was not needed: restoring to an event always deletes what was created later.")
-    cursor = int(text) if text.isdecimal() else _cursor_at(session, insight.time_argument(invocation, "restore"), text)
-    if text.isdecimal() and session.on_risk == "warn" and not is_event(session, cursor):
+@change("config import-from")  # "cluster config import" already addresses a cluster called config.
+@argument("file", FILE, many=True)
+@option("--node", NODE, "For a keepalived.conf: the node of each file, separated by commas.", many=True)
+@option("--group", GROUP, "For smb.conf and exports: the new or existing group; by default FILES.")
+@option("--address", Word("address/prefix"), "For smb.conf and exports: the address of a new group.")
+@option("--disk", Word("device"), "For smb.conf and exports: the shared disk of a new group.")
+@option("--mount", Word("directory"), "Where that disk is mounted; by default /srv/GROUP.")
+def import_from(session: Session, file: Sequence[str], node: Sequence[str], **options: str | None) -> Screen:
+    """Import a configuration of Pacemaker, keepalived, Samba or NFS.
+
+    Groups are created offline, and fence devices disabled. The FILE - is standard input. --dry-run shows the
+    translation, and an incomplete one needs --force.
+    """
+    return commands.importing.run(session, file, {**options, "node": ",".join(node)}, confirmed=True)
+
+
+@change("config adopt")
+@argument("groups", GROUP, required=False, many=True)
+def adopt(session: Session, groups: Sequence[str]) -> Screen:
+    """Take over running services without restarting them.
+
+    The offline GROUPS, by default all, come online on the nodes where their services run. This needs maintenance mode.
+    """
+    from cluster_cli.commands import adoption
+
+    session.busy("Probing the nodes...")
+    return adoption.adopt(session, groups)
+
+
+@query("config backup")
+@argument("file", FILE)
+@_PASSPHRASE
+def backup(session: Session, file: str, source: str | None) -> Screen:
+    """Write the configuration with all secrets and keys to a file.
+
+    With --passphrase-file, the file is encrypted in the age format.
+    """
+    return commands.backups.write(session, file, source)
+
+
+@change("config restore")
+@argument("file", FILE)
+@_PRUNE
+@_PASSPHRASE
+def restore(session: Session, file: str, prune: bool, source: str | None) -> Screen:
+    """Restore a backup into the running cluster."""
+    document = commands.backups.document_of(session, Path(file).expanduser(), commands.backups.passphrase_in(source))
+    session.busy("Restoring the backup...")
+    return apply_document(session, document, prune)
+
+
+@change("config recover", local=True)
+@argument("file", FILE)
+@_PASSPHRASE
+def recover(session: Session, file: str, source: str | None) -> Screen:
+    """Recreate the cluster from a backup on this empty machine."""
+    return commands.backups.recover(session, file, source)
+
+
+def names_file(text: str) -> bool:
+    """Return whether a text names a backup, and not an event or a time."""
+    return not text.isdecimal() and ("/" in text or text.endswith((".zip", ".age")) or Path(text).is_file())
+
+
+@change("config rollback")
+@argument("when", Word("event|time"))
+def rollback(session: Session, when: str) -> Screen:
+    """Undo all changes since an event or a time.
+
+    WHEN is a number from the first column of 'cluster events list', a time in UTC such as '2026-12-31 23:59', or an
+    age such as 2h.
+    """
+    if names_file(when):
+        raise UsageError(f"{when!r} is a file; restore a backup with 'cluster config restore'.")
+    cursor = int(when) if when.isdecimal() else _cursor_at(session, common.converted("WHEN", TIME, when), when)
+    if when.isdecimal() and not _is_event(session, cursor):
+        if session.on_risk != "warn":
+            message = (
+                f"This node has no event {when}, so nothing was changed. Use the number in the column EVENT of "
+                "'cluster events list', not the ID. An age needs a unit, as in 30min."
+            )
+            raise CommandFailed(5023, message, "cannot-undo")
         session.print_warning(
             f"Warning: This node has no event {cursor}. The target is the configuration before all events with a "
             "higher number. An event's ID, such as 1135, is not its number."
         )
-    return _apply_document(invocation, session, {}, False, cursor)
+    return apply_document(session, {}, False, cursor)
 
 
-def is_event(session: Session, cursor: int) -> bool:
+def _is_event(session: Session, cursor: int) -> bool:
     """Return whether the answering node's history has an event with exactly this number."""
     if not 0 < cursor < 10**18:
         return False
@@ -113,10 +211,12 @@ def is_event(session: Session, cursor: int) -> bool:
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:
     """Return the cursor of the last event up to ``at_ms``. Refuses if a wrong clock makes a change's time ambiguous."""
+    from clussvc.model.records import Selection
+
     early = session.call(api.event_stream.newest(CONTEXT_EVENTS, only=Selection(until_ms=at_ms)))["events"]
     events = early[:1]
     while events and (len(events) <= CONTEXT_EVENTS or events[-CONTEXT_EVENTS]["cursor"] <= early[-1]["cursor"]):
-        page, _ = session.client.events(events[-1]["cursor"], limit=insight.EVENTS_MAX)
+        page, _ = session.client.events(events[-1]["cursor"], limit=POLL_EVENTS_MAX)
         if not page:
             break
         events += page
@@ -127,7 +227,8 @@ def _cursor_at(session: Session, at_ms: int, text: str) -> int:
         raise CommandFailed(
             87,
             f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that "
-            f"time:{listed}\nNothing was changed. Name the event to restore: cluster /restore:CURSOR{before}.",
+            f"time:{listed}\nNothing was changed. Name the event to restore: "
+            f"cluster config rollback EVENT{before}.",
             "time-ambiguous",
         )
     if event is None:
@@ -139,33 +240,20 @@ def _cursor_at(session: Session, at_ms: int, text: str) -> int:
     return int(event["cursor"])
 
 
-def _backup_document(path: Path, passphrase: str | None, session: Session) -> Any:
-    from clussvc.admin.document import with_secrets
-    from clussvc.admin.restore.restoring import document_of_backup
-    from clussvc.setup.backup import read_backup
+@change("config undo")
+@argument("event", Word("event"))
+def undo(session: Session, event: str) -> Screen:
+    """Undo the one change that an event records.
 
-    backup = read_backup(path, passphrase)
-    if passphrase is not None and not backup.encrypted:
-        session.note(f"The passphrase was not used, because {path} is not encrypted.")
-    config = backup.config
-    if config.cluster != session.call(api.cluster.status())["id"]:
-        remedy = "Use /recover on an empty machine, or /export there and /apply here"
-        raise CommandFailed(
-            13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
-        )
-    # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
-    recent = session.call(api.cluster.version()).get("level_max", 0) >= 2
-    return document_of_backup(config) if recent else with_secrets(config)
-
-
-def undo(invocation: Invocation, session: Session) -> Screen:
-    """Undo the change of one event, or the caller's last command."""
-    last = (invocation.argument("undo") or "").casefold() == "last"
-    cursor = 0 if last else insight.number_argument(invocation, "undo", 0)
+    EVENT is a number from the first column of 'cluster events list', or 'last' for your own last command.
+    """
+    last = event.casefold() == "last"
+    if not last and not (event.isdecimal() and len(event) <= 18 and (int(event) or not session.linux)):
+        raise UsageError(f"{event!r} is not an event; give a number from 'cluster events list', or 'last'.")
     if not session.has_impact:
-        message = "The answering node runs an earlier release, which cannot undo a single change; see /restore."
+        message = "The answering node runs an earlier release, which can only roll back: 'cluster config rollback'."
         raise CommandFailed(50, message, "not-supported")
-    cursor = session.call(api.configuration.last_change(), fresh=True) if last else cursor
+    cursor = session.call(api.configuration.last_change(), fresh=True) if last else int(event)
     found = session.call(api.configuration.compare_undo(cursor))
     if found["changed"]:
         session.progress("\n".join([f"Undoing event {cursor}:", *(f"  {each}" for each in found["undone"]), ""]))
@@ -174,15 +262,16 @@ def undo(invocation: Invocation, session: Session) -> Screen:
         session.change(api.configuration.undo(cursor, plan["digest"], plan is not found))
 
     return _make_changes(
-        invocation, session, found, step, lambda: session.call(api.configuration.compare_undo(cursor, True))
+        session, found, step, lambda: session.call(api.configuration.compare_undo(cursor, True)), undoes=True
     )
 
 
-def _apply_document(invocation: Invocation, session: Session, document: Any, *how: Any) -> Screen:
+def apply_document(session: Session, document: Any, prune: bool, cursor: int | None = None) -> Screen:
+    """Make the configuration match a document, or what it was at an event."""
+    how = prune, cursor
     found = session.call(api.configuration.compare(document, *how))
     brief = {"brief": True} if "brief" in found else {}
     return _make_changes(
-        invocation,
         session,
         found,
         lambda plan: session.change(api.configuration.apply(document, plan["digest"], *how)),
@@ -191,28 +280,30 @@ def _apply_document(invocation: Invocation, session: Session, document: Any, *ho
 
 
 def _make_changes(
-    invocation: Invocation, session: Session, found: Mapping[str, Any], step: _Step, compare: _Compare
+    session: Session, found: Mapping[str, Any], step: _Step, compare: _Compare, *, undoes: bool = False
 ) -> Screen:
     """Show the difference and apply it, in one log entry if it fits into one."""
+    from cluster_cli.commands import preview
+
     data = {"changed": found["changed"], "values": found["values"]}
     for note in found["notes"]:
         session.note(note)
     data |= {"notes": found["notes"]} if found["notes"] else {}
     if not found["changed"]:
         return Screen(text="Nothing needs to be changed.", data=data, status=NOTHING_CHANGED)
-    text = "\n".join(differences.lines(found["values"]))
+    text = "\n".join(preview.difference(session, found["values"]))
     if session.whatif:
-        return _what_if_screen(found)
+        return preview.screen(session, found)
     data |= {"impact": found["impact"]} if "impact" in found else {}
     risks = impact.risks(found["impact"]) if "impact" in found else []
     # A script needs no confirmation for a harmless undo, just as it needed none for the change itself.
-    harmless = invocation.has("undo") and not risks and not found["impact"]["deletes"]
-    confirmed = invocation.has("yes") or (harmless and not impact.at_terminal())
-    if confirmed or session.on_risk == "refuse":
+    harmless = undoes and not risks and not found["impact"]["deletes"]
+    confirmed = session.confirmed or session.on_risk != "warn" or (harmless and not impact.at_terminal())
+    if confirmed:
         session.accept_risks(risks)
     if not confirmed:
         # One question covers the difference and its impact.
-        shown = insight.paragraphs([text], impact.sections(found["impact"]) if "impact" in found else [])
+        shown = preview.paragraphs([text], impact.sections(found["impact"]) if "impact" in found else [])
         session.progress(f"{render.printable(shown)}\n")
         if session.json or not (impact.at_terminal() and impact.ask("Make this change?")):
             message = " ".join([*(risks if session.json else ()), "Nothing was changed. Add /yes to make this change."])
@@ -260,28 +351,3 @@ def _retry_timeout_s(refusal: Report) -> float:
     if refusal.status != GROUP_NOT_READY:
         return 0.0
     return INSTANCES_STOP_S if "(Group.delete " in refusal.message else PLACEMENT_S
-
-
-def what_if(session: Session) -> Screen:
-    """Show what the command's collected changes would do (``/whatif``)."""
-    found = session.preview()
-    for note in found["notes"]:
-        session.note(note)
-    return _what_if_screen(found)
-
-
-def _what_if_screen(found: Mapping[str, Any]) -> Screen:
-    """Show what would change, and the consequences."""
-    if not found["changed"]:
-        return Screen(text="Nothing would be changed.", data=found)
-    values = [*differences.lines(found["values"])]
-    head = ["Nothing was changed. What would change:", "", *values] if values else ["Nothing was changed."]
-    simulated = found["what_if"]
-    if "impact" not in found:  # The node runs an earlier release.
-        return Screen(text="\n".join(head) + f"\n\n{insight.describe_consequences(simulated).lstrip()}", data=found)
-    parts = [
-        *impact.sections(found["impact"]),
-        ("What would happen:", simulated["steps"]),
-        ("Later:", simulated["later"]),
-    ]
-    return Screen(text=insight.paragraphs(head, parts), data=found)

@@ -2,249 +2,215 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict
-from typing import Any
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.requests import Change
-from cluster_cli import render, secret_options
-from cluster_cli.commands import common, moving
-from cluster_cli.grammar.syntax import Invocation, split_list
+from clussvc.api.arguments import Assigned
+from cluster_cli import commands
+from cluster_cli.commands import common, moving, properties
+from cluster_cli.commands.declaration import argument, change, flag, option, query
+from cluster_cli.commands.kinds import GROUP, NODE, TEMPLATE, TEXT
+from cluster_cli.output import tables
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session, WaitState
+from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
-MOVE_WAIT_S = 20.0
-ONLINE_WAIT_S = 10.0
-"""How long a command waits without ``/wait``, as in cluster.exe."""
-PLACED_WAIT_S = 2.0
-"""How long /create waits for the new group's first owner."""
+MOVE_WAIT_S: Final = 20.0
+ONLINE_WAIT_S: Final = 10.0
+"""How long a command waits by default, as in cluster.exe."""
 
-
-ALL_GROUPS = "*"
-"""Stands for all groups with /online and /offline."""
-
-
-def run(invocation: Invocation, session: Session) -> Screen:
-    """Run the command."""
-    name = invocation.name or ""
-    action = invocation.action
-    match action.name:
-        case "status":
-            return status(session, invocation.name, invocation.argument("node"))
-        case "properties" | "privproperties":
-            node = invocation.argument("node")
-            only = session.call(api.group.status(invocation.name, node)) if node else None
-            return common.properties(invocation, session, "group", only=only)
-        case "templates":
-            return _templates()
-        case "create":
-            return _create(invocation, session, name)
-        case "delete" if invocation.has("withresources"):
-            from cluster_cli.commands.lifecycle.deletion import delete_with_resources
-
-            return delete_with_resources(session, name)
-        case "delete":
-            session.progress(f"Deleting resource group '{name}'...")
-            session.change(api.group.delete(name))
-            return common.done("")
-        case "rename":
-            session.change(api.group.rename(name, action.argument or ""))
-            return status(session, action.argument, None)
-        case "online" | "offline" if name == ALL_GROUPS and not (action.name == "online" and action.argument):
-            return _all(invocation, session)
-        case "offline" if action.argument:
-            return _transition(invocation, session, _group_on(session, name, _only_node(invocation) or ""))
-        case "moveto" | "online" | "offline":
-            where = invocation.argument("from" if action.name == "moveto" else "node")
-            return _transition(invocation, session, session.call(api.group.instance(name, where)) if where else name)
-        case "restart":
-            from cluster_cli.commands.lifecycle.restart import restart
-
-            return common.with_outcome(*restart(invocation, session, name), _table(session, name))
-        case "adddependency" | "removedependency" | "listdependencies":
-            from cluster_cli.commands.placement import group_dependencies
-
-            return group_dependencies.run(invocation, session, name)
-        case "listowners":
-            return _owners(session, name)
-        case "setowners":
-            session.change(api.group.set_owners(name, list(split_list(action.argument or ""))))
-            return _owners(session, name)
-        case "hold":
-            from cluster_cli.commands import maintenance
-
-            return maintenance.hold(invocation, session)
-        case "clearfailures":
-            session.change(api.group.clear_failures(name))
-            return status(session, name, None)
-        case "explain":
-            from cluster_cli.commands import insight
-
-            return insight.explain(session, name)
-    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster group'.", "bad-argument")
+_NAME: Final = argument("group", GROUP)
+_INSTANCE: Final = option(
+    "--node", NODE, "Only the instance of a parallel group on this node; with --all, only that node's groups."
+)
 
 
-def status(session: Session, name: str | None, node: str | None) -> Screen:
-    """Show the status table."""
+@query("group list")
+@common.LIST_PARAMETERS
+@option("--node", NODE, "Only the groups on this node.")
+def list_(session: Session, pattern: str | None, node: str | None) -> Screen:
+    """List groups.
+
+    The built-in Cluster Group is left out while it is empty, unless a PATTERN matches it.
+    """
+    groups = status(session, None, node).data
+    shown = [group for group in groups if pattern or group["name"] != "Cluster Group" or group["resources"]]
+    return common.matching(session, "group", shown, pattern)
+
+
+def status(session: Session, name: str | None, node: str | None = None) -> Screen:
+    """Show the status table, with notes on warnings and failures."""
     groups = session.call(api.group.status(name, node))
     for warning in [text for group in groups for text in group.get("warnings", ())][:20]:
         session.note(warning)
-    for each in [each for group in groups for each in group.get("problems", ()) if each["health"] == "failed"][:20]:
-        session.note(f"{each['summary']}: {each['cause']}.")
-    lines = _lines(groups)
+    problems = (problem for group in groups for problem in group.get("problems", ()))
+    for problem in [problem for problem in problems if problem["health"] == "failed"][:20]:
+        session.note(f"{problem['summary']}: {problem['cause']}.")
     subject = f"resource group '{groups[0]['name']}'" if name and groups else "all available resource groups"
     where = f" on node '{node}'" if node else ""
-    return Screen(text=render.titled(f"Listing status for {subject}{where}:", lines), data=groups)
+    return tables.screen(session, "group", groups, f"Listing status for {subject}{where}:")
 
 
-def _create(invocation: Invocation, session: Session, name: str) -> Screen:
-    from cluster_cli import templates
-    from cluster_cli.commands.mirror.creation import in_place_of_disk
-
-    chosen, node = invocation.find("template"), invocation.argument("node")
-    changes: list[Change] = [api.group.create(name, node)]
-    if chosen is not None:
-        values = {one.name: one.text for one in chosen.assignments}
-        secret = [each.casefold() for each in secret_options.secret_names(invocation)]
-        if not all(values.get(each) for each in secret):
-            raise CommandFailed(
-                87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
-            )
-        template = templates.find(chosen.argument or "")
-        resources = template.resources_for(name, values, level=session.call(api.cluster.version()).get("level", 0))
-        if any(each.shared for each in template.groups):
-            template.check_shared_groups(name, values, [each["name"] for each in session.call(api.group.status())])
-        _require_level_for_subnets(session, resources)
-        if "log" not in values:
-            resources = [_for_level(session, each) for each in resources]
-        resources = in_place_of_disk(session, resources, values)
-        changes += secret_options.marked_by_value(resources, [values[each] for each in secret])
-    session.progress(f"Creating resource group '{name}'...\n")
-    for kind, setter in (("properties", api.group.set_properties), ("privproperties", api.group.set_private)):
-        option = invocation.find(kind)
-        if option is not None and option.assignments:
-            changes.append(setter(name, list(option.assignments), []))
-    if chosen is not None:
-        session.change_many(changes)
-    else:
-        for change in changes:
-            session.change(change)
-
-    # The coordinator assigns an owner shortly. If no node is up, the group stays without one.
-    common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
-    other_groups = [each.argument("name") for each in changes[1:] if each.is_a(api.group.create)]
-    return _table(session, name) if chosen is None else _created_screen(session, name, other_groups)
+def table(session: Session, name: str) -> Screen:
+    """Show the group's row."""
+    return tables.screen(session, "group", session.call(api.group.status(name)))
 
 
-def _require_level_for_subnets(session: Session, changes: Sequence[Change]) -> None:
-    """Refuse several addresses, or none, while the cluster may have nodes that cannot run such a group."""
-    from clussvc.model.resources.resource_type import NODE_ADDRESS
+@query("group show")
+@_NAME
+def show(session: Session, group: str) -> Screen:
+    """Show a group with its resources and problems."""
+    from cluster_cli.commands.status import of_group
 
-    several = any(each.is_a(api.resource.set_alternatives) for each in changes)
-    none = any(each.is_a(api.resource.create) and each.argument("type") == NODE_ADDRESS for each in changes)
-    if (several or none) and session.call(api.cluster.version()).get("level", 0) < 2:
-        problem = f"A group with {'several addresses' if several else 'no address'} needs functional level 2."
-        raise CommandFailed(87, f"{problem} Give one address, or first run 'cluster /upgrade'.", "bad-argument")
+    return of_group(session, group)
 
 
-def _for_level(session: Session, change: Change) -> Change:
-    """Leave out the default LogFile of a PostgreSQL server while the cluster may have nodes that do not know it."""
-    if not change.is_a(api.resource.create) or not change.argument("type").startswith("PostgreSQL"):
-        return change
-    if session.call(api.cluster.version()).get("level", 0) >= 2:
-        return change
-    return change.replacing("private", [each for each in change.argument("private") if each.name != "LogFile"])
+@change("group create")
+@_NAME
+@properties.SETTINGS
+@option("--template", TEMPLATE, "Also create the resources of a whole service; see 'cluster template list'.")
+@option("--node", NODE, "The group's first owner.")
+@properties.SECRETS
+def create(
+    session: Session,
+    group: str,
+    settings: Sequence[Assigned],
+    template: str | None = None,
+    node: str | None = None,
+    secret: Sequence[str] = (),
+    secret_files: Sequence[str] = (),
+) -> Screen:
+    """Create a group, which stays offline.
+
+    NAME=VALUE sets a property of the group or a value of the template.
+    """
+    from cluster_cli.commands import group_creation
+
+    values = properties.of_new_object("group", settings, secret, secret_files)
+    if template:
+        given = {one.name.casefold(): one.text for one in values.private}
+        return group_creation.from_template(session, group, node, values._replace(private=()), template, given)
+    # Without a template, an unknown name counts as a common property, so that the service refuses a typing mistake.
+    unknown = [one for one in values.private if one.name not in values.secret]
+    secrets = [one for one in values.private if one.name in values.secret]
+    return group_creation.empty(
+        session, group, node, values._replace(common=[*values.common, *unknown], private=secrets)
+    )
 
 
-def _created_screen(session: Session, name: str, other_groups: Sequence[str]) -> Screen:
-    """Show a group created from a template: its resources, the validation findings, and the next step."""
-    group = _table(session, name)
-    resources = [one for one in session.call(api.resource.status()) if one["group"].casefold() == name.casefold()]
-    rows = render.RESOURCES.lines((one["name"], one["group"], one["node"], one["state"]) for one in resources)
-    found = session.call(api.insight.validate([name, *other_groups])) if session.has_insight else []
-    start, check = f'cluster group "{name}" /online', f'cluster validate "{name}"'
-    if any(each["level"] == "fail" for each in found):
-        session.advise(f"Fix the problems above, and check again with: {check}. Then bring it online with: {start}")
-    else:
-        session.advise(f"Bring it online with: {start}. Check again with: {check}")
-    text = "\n".join([group.text, "", *rows, "", *(each["text"] for each in found)]).rstrip()
-    return Screen(text=text, data=[{**group.data[0], "made": resources, "findings": found}])
+@change("group delete")
+@_NAME
+def delete(session: Session, group: str) -> Screen:
+    """Delete a group with its resources.
+
+    If any of them is running, this needs --force. Data on disks is kept.
+    """
+    from cluster_cli.commands.deletion import delete_with_resources
+
+    return delete_with_resources(session, group)
 
 
-def _templates() -> Screen:
-    """List the templates with the values that each takes."""
-    from cluster_cli import templates
-
-    found = list(templates.all_templates())
-    lines = []
-    for one in found:
-        if one.replaced_by:
-            lines += ["", f"{one.name}: Replaced by {one.replaced_by}, which takes the same values."]
-            continue
-        lines += ["", f"{one.name}: {one.description}"]
-        for name, value in one.values.items():
-            default = (
-                "" if value.default is None else f" (default: {value.default})" if value.default else " (optional)"
-            )
-            if value.kind == "secret":
-                default = " (default: generated)"
-            lines.append(f"  {name + '=':<12} {value.help}{default}")
-    example = "cluster group NAME /create /template:TEMPLATE VALUE=... VALUE=..."
-    data = [asdict(one) for one in found]
-    return Screen(text="\n".join([f"Listing all templates. Usage: {example}", *lines]), data=data)
+def delete_empty(session: Session, group: str) -> Screen:
+    """Delete a group that has no resources."""
+    session.progress(f"Deleting resource group '{group}'...")
+    session.change(api.group.delete(group))
+    return common.done("")
 
 
-def _owners(session: Session, name: str) -> Screen:
-    owners = session.call(api.group.owners(name))
-    lines = render.owner_lines("Preferred Owner Nodes", owners)
-    return Screen(text=render.titled(f"Listing preferred owners for resource group '{name}':", lines), data=owners)
+@change("group rename")
+@_NAME
+@argument("new_name", TEXT)
+def rename(session: Session, group: str, new_name: str) -> Screen:
+    """Rename a group."""
+    session.change(api.group.rename(group, new_name))
+    return status(session, new_name)
 
 
-def _only_node(invocation: Invocation) -> str | None:
-    """Return the node to which ``/offline:NODE`` or ``/node:NODE`` limits the command."""
-    named, node = invocation.action.argument, invocation.argument("node")
-    if named and node and named.casefold() != node.casefold():
-        raise CommandFailed(87, f"/offline:{named} and /node:{node} name different nodes; give one.", "bad-argument")
-    return named or node
+@change("group start")
+@argument("group", GROUP, required=False)
+@flag("--all", "Start all groups.", "all_")
+@_INSTANCE
+@option("--on", NODE, "Start the group on this node.")
+def start(session: Session, group: str | None, all_: bool, node: str | None, on: str | None) -> Screen:
+    """Bring a group online."""
+    if on and all_:
+        raise UsageError("--on cannot be combined with --all.")
+    name = _one_or_all(group, all_)
+    if name is None and not on:
+        return _all(session, "online", node)
+    name = _instance(session, name or "*", node)
+    limit_s = session.limit_s(ONLINE_WAIT_S)
+    session.progress(f"Bringing resource group '{name}' online{f' on node {on!r}' if on else ''}...\n")
+    session.change(api.group.online(name, on))
+    if session.waits and on:
+        return _wait_until_online(session, name, limit_s, target=on, source=None)
+    return common.wait_and_show(session, "group online", name, lambda: table(session, name), limit_s)
 
 
-def _group_on(session: Session, name: str, node: str) -> str:
-    """Return the name of the group, or of its instance, on the node. Raises CommandFailed if it is elsewhere."""
-    group = common.single(session.call(api.group.status(name)))
-    if group["instances"]:
-        return str(session.call(api.group.instance(name, node)))
-    if not session.call(api.group.status(name, node)):
-        problem = f"Group '{group['name']}' is on {group['node']}, not on {node}; nothing was done"
-        raise CommandFailed(5015, f"{problem}. Use /offline without a node to stop it there.", "not-owner")
-    return name
+@change("group stop")
+@argument("group", GROUP, required=False)
+@flag("--all", "Stop all groups.", "all_")
+@_INSTANCE
+def stop(session: Session, group: str | None, all_: bool, node: str | None) -> Screen:
+    """Take a group offline. It stays offline until it is started."""
+    name = _one_or_all(group, all_)
+    if name is None:
+        return _all(session, "offline", node)
+    name = _instance(session, name, node)
+    session.progress(f"Taking resource group '{name}' offline...\n")
+    session.change(api.group.offline(name))
+    limit_s = session.limit_s(ONLINE_WAIT_S)
+    return common.wait_and_show(session, "group offline", name, lambda: table(session, name), limit_s)
 
 
-def _transition(invocation: Invocation, session: Session, name: str) -> Screen:
-    action = invocation.action
-    to = action.argument or None
-    source = None
-    where = f" to node '{to}'" if to else ""
-    match action.name:
-        case "moveto":
-            limit_s = common.wait_timeout(invocation, MOVE_WAIT_S)
-            session.progress(f"Moving resource group '{name}'{where}...\n")
-            if to is None and invocation.has("wait"):
-                source = common.single(session.call(api.group.status(name)))["node"]
-            session.change(api.group.move(name, to or moving.ready_target(session, name)))
-        case "online":
-            limit_s = common.wait_timeout(invocation, ONLINE_WAIT_S)
-            session.progress(f"Bringing resource group '{name}' online{f' on node {to!r}' if to else ''}...\n")
-            session.change(api.group.online(name, to))
-        case _:
-            limit_s = common.wait_timeout(invocation, ONLINE_WAIT_S)
-            session.progress(f"Taking resource group '{name}' offline...\n")
-            session.change(api.group.offline(name))
+def _one_or_all(name: str | None, all_: bool) -> str | None:
+    if all_ == bool(name):
+        raise UsageError("Give either a GROUP or --all.")
+    return None if name == "*" else name
 
-    if invocation.has("wait") and (action.name == "moveto" or (action.name == "online" and to)):
-        return _wait_until_online(session, name, limit_s, target=to, source=source)
-    wanted = "move" if action.name == "moveto" else action.name
-    return common.wait_and_show(session, f"group {wanted}", name, lambda: _table(session, name), limit_s)
+
+def _instance(session: Session, group: str, node: str | None) -> str:
+    return session.call(api.group.instance(group, node)) if node else group
+
+
+def _all(session: Session, state: str, node: str | None) -> Screen:
+    """Start or stop all non-empty groups, or those on one node, in as few log entries as possible."""
+    groups = [group for group in session.call(api.group.status(None, node)) if group["resources"]]
+    names = [_instance(session, group["name"], node if group["instances"] else None) for group in groups]
+    verb = "Bringing" if state == "online" else "Taking"
+    session.progress(f"{verb} {len(names)} resource group{'' if len(names) == 1 else 's'} {state}...\n")
+    session.change_many([api.group.online(name) if state == "online" else api.group.offline(name) for name in names])
+    if not names:
+        return status(session, None, node)
+    limit_s = session.limit_s(ONLINE_WAIT_S)
+    return common.wait_and_show(session, f"group {state}", names, lambda: status(session, None, node), limit_s)
+
+
+@change("group restart")
+@_NAME
+@option("--node", NODE, "Only the instance of a parallel group on this node.")
+def restart(session: Session, group: str, node: str | None = None) -> Screen:
+    """Stop a group's resources and start them again on the same node.
+
+    The instances of a parallel group restart one at a time.
+    """
+    return commands.restart.restart(session, "group", group, node, lambda: table(session, group))
+
+
+@change("group move")
+@_NAME
+@argument("node", NODE, required=False)
+@option("--from", NODE, "Move the instance of a parallel group that is on this node.", "source")
+def move(session: Session, group: str, node: str | None, source: str | None) -> Screen:
+    """Move a group to a node, or to the best available one."""
+    name, limit_s = _instance(session, group, source), session.limit_s(MOVE_WAIT_S)
+    session.progress(f"Moving resource group '{name}'{f' to node {node!r}' if node else ''}...\n")
+    left = common.single(session.call(api.group.status(name)))["node"] if session.waits and not node else None
+    session.change(api.group.move(name, node or moving.ready_target(session, name)))
+    if session.waits:
+        return _wait_until_online(session, name, limit_s, target=node, source=left)
+    return common.wait_and_show(session, "group move", name, lambda: table(session, name), limit_s)
 
 
 def _wait_until_online(
@@ -252,7 +218,7 @@ def _wait_until_online(
 ) -> Screen:
     """Wait for a start or a move. It has failed if the group ends on another node than ``target``, or on ``source``."""
     progress, reason = moving.wait_until_online(session, [name], limit_s)
-    screen = _table(session, name)
+    screen = table(session, name)
     if progress is WaitState.DONE and not screen.data[0]["instances"]:
         node = common.single(session.call(api.node.status(target)))["name"] if target else None
         reason = moving.misplaced(screen.data[0], target=node, source=source)
@@ -260,31 +226,92 @@ def _wait_until_online(
     return common.with_outcome(progress, reason, screen)
 
 
-def _all(invocation: Invocation, session: Session) -> Screen:
-    """Start or stop all non-empty groups, or with /node those on that node, in as few log entries as possible."""
-    method, node = invocation.action.name, _only_node(invocation)
-    groups = [group for group in session.call(api.group.status(None, node)) if group["resources"]]
-    wanted = [
-        session.call(api.group.instance(group["name"], node)) if node and group["instances"] else group["name"]
-        for group in groups
-    ]
-    limit_s = common.wait_timeout(invocation, ONLINE_WAIT_S)
-    verb = "Bringing" if method == "online" else "Taking"
-    many = "" if len(wanted) == 1 else "s"
-    session.progress(f"{verb} {len(wanted)} resource group{many} {method}...\n")
-    session.change_many([(api.group.online if method == "online" else api.group.offline)(name) for name in wanted])
-
-    if not wanted:
-        return status(session, None, node)
-    return common.wait_and_show(session, f"group {method}", wanted, lambda: status(session, None, node), limit_s)
+properties.declare("group", "group", GROUP)
 
 
-def _table(session: Session, name: str) -> Screen:
-    groups = session.call(api.group.status(name))
-    return Screen(text="\n".join(_lines(groups)), data=groups)
+@change("group add-dependency")
+@_NAME
+@argument("provider", GROUP)
+@flag("--local", "The group runs on the provider's node.")
+@flag("--soft", "Only a preference: the group also runs without the provider.")
+def add_dependency(session: Session, group: str, provider: str, local: bool, soft: bool) -> Screen:
+    """Make a group depend on another group.
+
+    It starts after the provider, and stops before the provider stops or moves.
+    """
+    session.require_level_2_release()
+    session.refuse_unconfirmed_risks()
+    session.change(api.group.add_dependency(group, provider, local, soft))
+    return dependencies(session, group)
 
 
-def _lines(groups: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return the table: a row for each group, followed by a row for each instance of a parallel group."""
-    rows = [row for group in groups for row in (group, *group["instances"])]
-    return render.GROUPS.lines((row["name"], row["node"], row["state"]) for row in rows)
+@change("group remove-dependency")
+@_NAME
+@argument("provider", GROUP)
+def remove_dependency(session: Session, group: str, provider: str) -> Screen:
+    """Remove a group's dependencies on another group."""
+    session.require_level_2_release()
+    session.change(api.group.remove_dependency(group, provider))
+    return dependencies(session, group)
+
+
+@query("group dependencies")
+@_NAME
+def dependencies(session: Session, group: str) -> Screen:
+    """List a group's providers and dependents."""
+    session.require_level_2_release()
+    related = session.call(api.group.dependencies(group))
+    rows: list[Mapping[str, Any]] = [{**row, "relation": "depends on"} for row in related["providers"]]
+    rows += [{**row, "relation": "needed by"} for row in related["dependents"]]
+    if session.linux and not rows:
+        return Screen(text=f"Group '{group}' has no providers and no dependents.", data=related)
+    title = f"Listing dependencies for resource group '{group}':"
+    return replace(tables.screen(session, "relation", rows, title), data=related)
+
+
+@change("group set-owners")
+@_NAME
+@argument("node", NODE, required=False, many=True)
+@flag("--none", "Clear the list.")
+def set_owners(session: Session, group: str, node: Sequence[str], none: bool) -> Screen:
+    """Set the preferred owners, most preferred first."""
+    if none == bool(node):
+        raise UsageError("Give either nodes or --none.")
+    session.change(api.group.set_owners(group, [*node]))
+    return owners(session, group)
+
+
+def owners(session: Session, group: str) -> Screen:
+    """Show the preferred owners."""
+    title = f"Listing preferred owners for resource group '{group}':"
+    return tables.names(
+        session, session.call(api.group.owners(group)), "Preferred owners", "Preferred Owner Nodes", title
+    )
+
+
+@change("group clear-failures")
+@_NAME
+def clear_failures(session: Session, group: str) -> Screen:
+    """Reset the fail counts, and retry what has failed."""
+    session.change(api.group.clear_failures(group))
+    return status(session, group)
+
+
+@query("group explain")
+@_NAME
+@common.EXPLAIN_OPTIONS
+@option("--node", NODE, "Explain why it is not on that node.")
+def explain(session: Session, group: str, **options: Any) -> Screen:
+    """Explain a group's state and why it is on its node."""
+    return commands.insight.explain_object(session, "group", group, **options)
+
+
+def name_on(session: Session, name: str, node: str) -> str:
+    """Return the name of the group, or of its instance, on the node. Raises CommandFailed if it is elsewhere."""
+    group = common.single(session.call(api.group.status(name)))
+    if group["instances"]:
+        return _instance(session, name, node)
+    if not session.call(api.group.status(name, node)):
+        problem = f"Group '{group['name']}' is on {group['node']}, not on {node}; nothing was done"
+        raise CommandFailed(5015, f"{problem}. Leave the node out to stop it there.", "not-owner")
+    return name

@@ -26,7 +26,7 @@ from cluster_cli import file_servers, keepalived, pacemaker
 from cluster_cli.file_servers import destination
 from cluster_cli.file_servers.plan import Plan as SharesPlan
 from cluster_cli.file_servers.sources import FILE_BYTES_MAX, Source, decode
-from cluster_cli.grammar.syntax import Invocation, split_list
+from cluster_cli.lists import split_list
 from cluster_cli.pacemaker import fencing, formats
 from cluster_cli.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan
 from cluster_cli.render import Screen, printable
@@ -78,16 +78,17 @@ class _Target:
         return None
 
 
-def run(invocation: Invocation, session: Session) -> Screen:
-    """Show how a configuration translates. With /yes, create its groups offline and its fence devices disabled."""
-    if invocation.name is None:
+def run(session: Session, names: Sequence[str], given: Mapping[str, str | None], *, confirmed: bool) -> Screen:
+    """Show how a configuration translates. If ``confirmed``, create its groups and its disabled fence devices."""
+    options = {name: value for name, value in given.items() if value}
+    if not names:
         raise CommandFailed(87, "Give a file, or - for standard input: cluster import FILE", "bad-argument")
-    files, creates = {name: _read(name) for name in invocation.args}, invocation.has("yes") and not session.whatif
+    files, creates = {name: _read(name) for name in names}, confirmed and not session.whatif
     sources = [Source(text=decode(data), path=None if name == "-" else Path(name)) for name, data in files.items()]
     is_file_server = any(map(file_servers.format_of, sources))
     texts = {} if is_file_server else {name: _text(name, data) for name, data in files.items()}
     target = _target(session, required=creates or session.whatif)
-    plan = _shares(sources, invocation, target, creates) if is_file_server else _translate(texts, invocation, target)
+    plan = _shares(sources, options, target, creates) if is_file_server else _translate(texts, options, target)
     return _carry_out(plan, target, creates)
 
 
@@ -135,7 +136,7 @@ def _next_steps(plan: Plan) -> Iterator[str]:
         yield "The resources were created and are offline. Copy the data and the accounts to the group's disk first."
         yield "Continue with the guide 'Import a file server' (how-to/import-file-server)."
     elif not isinstance(plan, ImportPlan):
-        yield "The groups were created and are offline. Start one with: cluster group NAME /online"
+        yield "The groups were created and are offline. Start one with: cluster group start NAME"
     elif plan.groups:
         yield "The groups were created and are offline. Do not start or adopt them while Pacemaker is running."
         yield f"Continue with {TAKEOVER_GUIDE}."
@@ -156,7 +157,8 @@ def _name_conflict(plan: Plan, changes: Sequence[Change], target: _Target) -> Co
         "If a group is unrelated, rename it."
     )
     if isinstance(plan, SharesPlan):
-        remedy = "Name it with --group (or /group) and no address or disk to add the shares to it, or name a new group."
+        option = target.session.option("group")
+        remedy = f"Name it with {option} and no address or disk to add the shares to it, or name a new group."
     message = f"Group {names[0]} already exists{others}. {remedy}"
     return CommandRefused(Report(code="object-exists", status=5010, message=message))
 
@@ -200,13 +202,13 @@ def _target(session: Session, *, required: bool) -> _Target:
     return _Target(session=session, nodes=nodes, level=version.get("level", 0), unchecked=unchecked)
 
 
-def _shares(sources: Sequence[Source], invocation: Invocation, target: _Target, creates: bool) -> Plan:
+def _shares(sources: Sequence[Source], options: Mapping[str, str], target: _Target, creates: bool) -> Plan:
     if target.level < 2:
-        message = "Importing an smb.conf or NFS exports needs functional level 2; run 'cluster /upgrade'."
+        message = "Importing an smb.conf or NFS exports needs functional level 2; run 'cluster upgrade finish'."
         raise CommandFailed(50, message, "not-supported")
-    if invocation.has("node"):
-        raise CommandFailed(87, "/node applies only to a keepalived.conf; leave it out.", "bad-argument")
-    group = destination.destination(invocation, target.session if target.nodes else None)
+    if "node" in options:
+        raise CommandFailed(87, "The option node applies only to a keepalived.conf; leave it out.", "bad-argument")
+    group = destination.destination(options, target.session if target.nodes else None)
     plan = file_servers.translate(sources, group)
     if not group.providers and creates:
         raise CommandFailed(87, destination.NEEDS_GROUP, "bad-argument")
@@ -216,8 +218,8 @@ def _shares(sources: Sequence[Source], invocation: Invocation, target: _Target, 
     return plan
 
 
-def _translate(texts: Mapping[str, str], invocation: Invocation, target: _Target) -> Plan:
-    if given := next(filter(invocation.has, destination.OPTIONS), None):
+def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Target) -> Plan:
+    if given := next((name for name in destination.OPTIONS if name in options), None):
         raise CommandFailed(
             87, f"The option {given} applies only to an smb.conf or NFS exports; leave it out.", "bad-argument"
         )
@@ -227,16 +229,16 @@ def _translate(texts: Mapping[str, str], invocation: Invocation, target: _Target
         raise CommandFailed(87, f"{problem}; import it with a command of its own.", "bad-argument")
     if not others:
         if target.level < 2:
-            message = "Importing a keepalived.conf needs functional level 2; run 'cluster /upgrade'."
+            message = "Importing a keepalived.conf needs functional level 2; run 'cluster upgrade finish'."
             raise CommandFailed(50, message, "not-supported")
         files = [(text, None if name == "-" else Path(name)) for name, text in texts.items()]
-        node, subnets = invocation.argument("node"), [*target.subnets()]
+        node, subnets = options.get("node"), [*target.subnets()]
         if files[1:]:
             return keepalived.translate_several(files, target.nodes, split_list(node) if node else (), subnets)
         return keepalived.translate(*files[0], target.nodes, node, subnets)
     converted = formats.to_cib(texts[others[0]])
-    if invocation.has("node"):
-        raise CommandFailed(87, "/node applies only to a keepalived.conf; leave it out.", "bad-argument")
+    if "node" in options:
+        raise CommandFailed(87, "The option node applies only to a keepalived.conf; leave it out.", "bad-argument")
     plan = pacemaker.translate(converted.xml, target.nodes, target.level)
     plan.untranslated[:0] = converted.problems
     plan.notes[:0] = converted.notes
@@ -247,7 +249,9 @@ def _translate(texts: Mapping[str, str], invocation: Invocation, target: _Target
         _waive_validation(plan, target)
         fencing.skip_existing_devices(plan, [each["name"] for each in target.session.call(api.fence.status())])
     if plan.fence_changes and target.level < 2:
-        fencing.leave_devices_out(plan, "they cannot be disabled below functional level 2; run 'cluster /upgrade'")
+        fencing.leave_devices_out(
+            plan, "they cannot be disabled below functional level 2; run 'cluster upgrade finish'"
+        )
     elif refused := target.refusal(plan.fence_changes):
         fencing.leave_devices_out(plan, _reason(refused))
     return plan

@@ -1,62 +1,59 @@
-"""``cluster simulate``, ``explain``, ``events`` and ``validate-timing``."""
+"""``cluster explain``, ``simulate``, ``monitor`` and ``validate-timing``."""
 
 from __future__ import annotations
 
-import csv
-import io
-import re
 import time
-from collections.abc import Iterable, Mapping, Sequence
-from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 from clussvc import api
-from clussvc.model.records import Selection
-from clussvc.model.user_input import units
-from cluster_cli import render
-from cluster_cli.grammar.objects import OBJECT_KEYWORDS
-from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.commands import common
+from cluster_cli.commands.declaration import argument, flag, option, query
+from cluster_cli.commands.kinds import (
+    NODE,
+    TEXT,
+    Amount,
+    Word,
+)
+from cluster_cli.commands.preview import describe_consequences, paragraphs
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session, amount_of
+from cluster_cli.session import CommandFailed, Session, UsageError
 
-if TYPE_CHECKING:
-    from clussvc.api.results.history import EventRow
-
-EVENTS_SHOWN = 50
-ABOUT = {"last": "outage", "changes": "changes", "refusals": "refusals"}
-COLUMNS = ("event_id", "severity", "name", "object", "node", "who", "reason", "message")
-
-MEASURED_S = 10
-MEASURED_S_MAX = 3_600
-EVENTS_MAX = 1_000
+MEASURED_S: Final = 10
+MEASURING_TIME: Final = Amount("duration", "s", 1, 3_600)
+_KINDS: Final = ("group", "resource", "node", "network")
 
 
-def run(invocation: Invocation, session: Session) -> Screen:
-    """Run the command."""
-    match invocation.object:
-        case "explain":
-            return _explain(invocation, session)
-        case "simulate":
-            return _simulate(invocation, session)
-        case "validate-timing":
-            return _validate_timing(invocation, session)
-        case _ if invocation.has("availability"):
-            from cluster_cli.commands import availability
+@query("explain")
+@argument("name", Word("object"), required=False, many=True)
+@common.EXPLAIN_OPTIONS
+@option("--node", NODE, "Explain why it is not on that node.")
+def explain_any(session: Session, name: Sequence[str], **options: Any) -> Screen:
+    """Explain an object's current or past state; without a name, the cluster's health.
 
-            return availability.show(session, _selection(invocation), as_csv=invocation.has("csv"))
-        case _:
-            return _events(invocation, session)
+    If objects of several kinds have the NAME, put group, resource, node or network before it.
+    """
+    if name[2:] or (name[1:] and name[0] not in _KINDS):
+        raise UsageError("Explain one object at a time; quote names that contain spaces.")
+    return explain_object(session, name[0] if name[1:] else "", name[-1] if name else "", **options)
 
 
-def _explain(invocation: Invocation, session: Session) -> Screen:
-    *kinds, name = invocation.args or ("",)
-    kind = next((OBJECT_KEYWORDS[each.casefold()].name for each in kinds if each.casefold() in OBJECT_KEYWORDS), "")
-    abouts = [about for option, about in ABOUT.items() if invocation.has(option)]
-    if (kinds and not kind) or abouts[1:] or (invocation.has("node") and (abouts or invocation.has("at"))):
-        raise CommandFailed(
-            87, "Explain one object with one option at a time; quote names that contain spaces.", "bad-argument"
-        )
-    requested = "".join(abouts), time_argument(invocation, "at"), invocation.argument("node") or ""
+def explain_object(
+    session: Session,
+    kind: str,
+    name: str,
+    *,
+    last: bool,
+    at_ms: int | None,
+    changes: bool,
+    refusals: bool,
+    node: str | None = None,
+) -> Screen:
+    """Explain an object of that kind, or of any."""
+    abouts = ["outage"] * last + ["changes"] * changes + ["refusals"] * refusals
+    if abouts[1:] or (node and (abouts or at_ms is not None)):
+        raise UsageError("Explain one object with one option at a time.")
+    requested = "".join(abouts), at_ms or 0, node or ""
     if name and not any(requested) and not session.has_insight:
         return explain(session, name)
     data = session.call(api.insight.explain(name, *requested, kind))
@@ -80,8 +77,24 @@ def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen
     )
 
 
-def _simulate(invocation: Invocation, session: Session) -> Screen:
-    args = invocation.args
+@query("monitor")
+@flag("--once", "Print the view once, as without a terminal.")
+def monitor(session: Session, once: bool) -> Screen:
+    """Watch the owners of groups and the events, live."""
+    from cluster_cli.monitor import command
+
+    return command.run(session, lambda group: explain(session, group).text, once=once)
+
+
+@query("simulate")
+@argument("event", TEXT, many=True)
+def simulate(session: Session, event: Sequence[str]) -> Screen:
+    """Show what the cluster would do after an event. Nothing is changed.
+
+    EVENT is 'node NAME down|pause|resume|up', 'network|site NAME down', 'any node|network|site down', 'group NAME move
+    [NODE]' or 'resource NAME fail'.
+    """
+    args = event
     if len(args) < 3:
         raise CommandFailed(
             87,
@@ -96,8 +109,8 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(87, f"Unexpected argument {args[3]!r}; only 'moveto' takes a node.", "bad-argument")
     if (kind, args[2].lower()) == ("any", "down"):
         return _any(session, args[1].lower())
-    event = {"move": "moveto"}.get(args[2].lower(), args[2].lower())
-    data = session.call(api.cluster.what_if(kind, event, args[1], args[3] if len(args) > 3 else None))
+    verb = {"move": "moveto"}.get(args[2].lower(), args[2].lower())
+    data = session.call(api.cluster.what_if(kind, verb, args[1], args[3] if len(args) > 3 else None))
     return Screen(text=describe_simulation(data), data=data)
 
 
@@ -117,42 +130,11 @@ def describe_simulation(data: Mapping[str, Any]) -> str:
     return f"Simulated event: {data['event']}\n{data['quorum']}\n{describe_consequences(data)}"
 
 
-def describe_consequences(data: Mapping[str, Any]) -> str:
-    """Describe the steps that the cluster would take, and the resulting owners."""
-    moves = [
-        f"{one['group']}: {one['before'] or '(none)'} -> {one['after']}" for one in data["changes"] if one["after"]
-    ]
-    stops = [f"{one['group']} on {one['before']}" for one in data["changes"] if not one["after"]]
-    return paragraphs(
-        [],
-        [
-            ("What would happen:", data["steps"]),
-            ("Groups that would move:", moves),
-            ("Groups that would not run on any node:", stops),
-            ("Groups that no node could take:", data["blocked"]),
-            ("Groups that would move to a node that is not ready for them:", data.get("doubts", [])),
-            ("Known failures:", data.get("failed_before", [])),
-            ("Later:", data["later"]),
-            ("", [f"Groups that would stay where they are: {data['unchanged']}"]),
-        ],
-    )
-
-
-def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:
-    """Format sentences followed by titled lists. Empty lists are omitted."""
-    lines = list(first)
-    for title, sentences in parts:
-        if sentences:
-            lines.append("")
-            lines.extend([title, *(f"  {one}" for one in sentences)] if title else sentences)
-    return "\n".join(lines)
-
-
-def _validate_timing(invocation: Invocation, session: Session) -> Screen:
+@query("validate-timing")
+@option("--for", MEASURING_TIME, "Measure for this long; 10s by default. A longer run under load is better.", "seconds")
+def validate_timing(session: Session, seconds: int | None) -> Screen:
     """Measure heartbeat latency and jitter for a while, and recommend a timing profile."""
-    seconds = amount_argument(invocation, "seconds", "s", MEASURED_S)
-    if not 1 <= seconds <= MEASURED_S_MAX:
-        raise CommandFailed(87, f"/seconds:{seconds} must be between 1 and {MEASURED_S_MAX}.", "bad-argument")
+    seconds = seconds or MEASURED_S
     session.call(api.cluster.measure_timing())
     session.progress(f"Measuring for {seconds} s ...")
     time.sleep(seconds)
@@ -181,100 +163,3 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
         *(f"  {line}" for line in gaps),
     ]
     return Screen(text=paragraphs(first, [("Profiles:", fits), ("", verdicts)]), data=data)
-
-
-def _events(invocation: Invocation, session: Session) -> Screen:
-    limit = number_argument(invocation, "limit", EVENTS_SHOWN)
-    if not 1 <= limit <= EVENTS_MAX:
-        raise CommandFailed(87, f"/limit:{limit} must be between 1 and {EVENTS_MAX}.", "bad-argument")
-    only = _selection(invocation)
-    if invocation.has("after"):
-        events, cursor = session.client.events(number_argument(invocation, "after", 0), limit=limit, only=only)
-        if len(events) == limit and session.client.events(cursor, limit=1, only=only)[0]:
-            session.note(f"The list ends at the limit of {limit}. Continue with /after:{cursor}.")
-    else:
-        requested = min(limit + 1, EVENTS_MAX)
-        answer = session.call(api.event_stream.newest(requested, only=Selection(**only)))
-        events, cursor = answer["events"][-limit:], answer["cursor"]
-        if len(answer["events"]) == requested:
-            remedy = f"Raise /limit (at most {EVENTS_MAX}), or read from the oldest with /after:0."
-            session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
-    if not events and (only or invocation.has("after")):
-        from cluster_cli.event_filters import explain_no_match
-
-        explain_no_match(session, only, follow=invocation.has("follow"))
-    if invocation.has("follow"):
-        _follow(session, events, cursor, only)
-    lines = [render.event_line(event) for event in events]
-    text = _as_csv(events) if invocation.has("csv") else "\n".join([*lines, "", f"Cursor: {cursor}"])
-    return Screen(text=text, data={"events": events, "cursor": cursor})
-
-
-def _as_csv(events: Iterable[Mapping[str, Any]]) -> str:
-    """Format events as CSV. A cell that a spreadsheet would take for a formula is escaped."""
-    rows = [
-        ("utc", *COLUMNS),
-        *((render.utc(one["at_ms"]), *(str(one.get(key, "")) for key in COLUMNS)) for one in events),
-    ]
-    with io.StringIO() as text:
-        writer = csv.writer(text, quoting=csv.QUOTE_ALL, lineterminator="\n")
-        writer.writerows(map(render.csv_cell, row) for row in rows)
-        return text.getvalue().rstrip("\n")
-
-
-def _selection(invocation: Invocation) -> dict[str, Any]:
-    """Return the event filter in the API's format; empty for all events."""
-    named = {"object": "object", "who": "by", "kind": "kind"}
-    only: dict[str, Any] = {field: invocation.argument(option) for field, option in named.items()}
-    only |= {f"{option}_ms": time_argument(invocation, option) for option in ("since", "until")}
-    return {field: value for field, value in only.items() if value}
-
-
-def time_argument(invocation: Invocation, option: str) -> int:
-    """Parse an option's time to milliseconds since 1970; 0 if it was not given."""
-    text = (invocation.argument(option) or "").strip()
-    if not text:
-        return 0
-    if units.is_duration(text) and not text.startswith("-"):
-        return time.time_ns() // 1_000_000 - units.parse(text, "ms")
-    try:
-        if re.match(r"[0-9]{1,2}:", text):  # A time of day means its most recent occurrence.
-            today = datetime.fromisoformat(f"{datetime.now(UTC):%Y-%m-%d} {'0' * (text[1] == ':')}{text}")
-            at_s, now_s = (today if today.tzinfo else today.replace(tzinfo=UTC)).timestamp(), time.time()
-            return round(1_000 * (now_s - (now_s - at_s) % 86_400))
-        parsed = datetime.fromisoformat(text)
-        return int((parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp() * 1_000)
-    except (ValueError, OverflowError) as error:
-        remedy = "write 2026-12-31, '2026-12-31 23:59' (UTC), or an age such as 90m, 12h or 7d"
-        raise CommandFailed(87, f"/{option}:{text} is not a time; {remedy}.", "bad-argument") from error
-
-
-def _follow(session: Session, events: list[EventRow], cursor: int, only: dict[str, Any]) -> None:
-    """Print events until interrupted. With JSON output, each line is one object."""
-    import json
-
-    as_line = session.format_event or render.event_line
-
-    def show(event: EventRow) -> None:
-        print(json.dumps(event, ensure_ascii=False) if session.json else as_line(event), flush=True)
-
-    for event in events:
-        show(event)
-    for event in session.client.follow(cursor, only=only):
-        show(event)
-
-
-def amount_argument(invocation: Invocation, option: str, unit: str, default: int) -> int:
-    """Parse an option's argument as a duration or a size, and return it in ``unit``."""
-    argument = invocation.argument(option)
-    return default if argument is None else amount_of(option, argument, unit)
-
-
-def number_argument(invocation: Invocation, option: str, default: int) -> int:
-    """Parse an option's argument as a non-negative integer."""
-    argument = invocation.argument(option)
-    if argument is None:
-        return default
-    if not argument.isdecimal() or len(argument) > 18:
-        raise CommandFailed(87, f"/{option}:{argument} is not a number.", "bad-argument")
-    return int(argument)

@@ -5,9 +5,10 @@ This log collection is the counterpart of ``crm_report``. The command also turns
 
 from __future__ import annotations
 
+import contextlib
 import time
 import zipfile
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
@@ -19,13 +20,21 @@ from clussvc.api.owners import Owner
 from clussvc.model.security.redaction import without_secrets
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
-from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
-from cluster_cli import documents, render
+from clussvc.model.service_log.tracing import COMPONENTS
+from cluster_cli import render
 from cluster_cli.commands import common, validate
-from cluster_cli.commands.insight import amount_argument, number_argument
-from cluster_cli.grammar.syntax import Invocation, split_list
+from cluster_cli.commands.declaration import argument, change, flag, option, query, together
+from cluster_cli.commands.kinds import (
+    FILE,
+    NODE,
+    SECONDS,
+    Amount,
+    Choice,
+    Word,
+)
+from cluster_cli.lists import split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import CommandFailed, Session, UsageError
 
 SHOWN_MINUTES: Final = 10
 SIZE_MB_MAX: Final = 1_024
@@ -37,32 +46,91 @@ _LISTS_OF_NAMES: Final = (SECRET_PROPERTIES, "SecretsLeftOut")
 Logs = Mapping[str, list[LogLine]]
 
 
-def run(invocation: Invocation, session: Session) -> Screen:
-    """Run the command."""
-    if any(map(invocation.has, ("level", "size", "trace"))):
-        return _set(invocation, session)
-    action, local = invocation.action, invocation.has("localtime")
-    minutes, now_ms = (
-        amount_argument(invocation, "span", "min", SHOWN_MINUTES if action.name == "list" else 0),
-        time.time_ns() // 10**6,
-    )
-    nodes = [each["name"] for each in session.call(api.node.status(invocation.argument("node")))]
-    logs = {node: _fetch(session, node, now_ms - 60_000 * minutes if minutes else 0) for node in nodes}
-    merged = sorted((line for log in logs.values() for line in log), key=lambda line: line.at_ms)
-    if action.name == "list":
-        data = [{**e.fields, "at_ms": e.at_ms, "logged_by": e.node, "level": e.level, "event": e.event} for e in merged]
-        return Screen(text=_format_log(merged, local=local).rstrip(), data=data)
-    files = {f"{node.replace('/', '_')}_cluster.log": _format_log(log, local=local) for node, log in logs.items()}
-    files |= {"cluster.log": _format_log(merged, local=local), "cluster.obj": _objects(session)}
+LEVEL_NUMBERS: Final = {"error": 1, "warning": 2, "info": 3, "debug": 5}
+SIZE: Final = Amount("size", "MiB", maximum=SIZE_MB_MAX)
+
+_AGE: Final = option("--since", SECONDS, "Only this far back.", "age_s")
+_SELECTION: Final = together(
+    _AGE,
+    option("--node", NODE, "Only this node's log."),
+    flag("--local-time", "Use this machine's time zone instead of UTC."),
+)
+
+
+@query("log show")
+@argument("name", Word("object"), required=False)
+@_SELECTION
+def show(session: Session, name: str | None, age_s: int | None, node: str | None, local_time: bool) -> Screen:
+    """Show the last ten minutes of all service logs, merged by time.
+
+    With the NAME of a group or resource, only the lines about it are shown.
+    """
+    lines = _merged(_logs(session, node, 60 * SHOWN_MINUTES if age_s is None else age_s))
+    if name:
+        keys = _keys_of(session, name)
+        lines = [line for line in lines if not keys.isdisjoint(map(str, line.fields.values()))]
+    data = [{**e.fields, "at_ms": e.at_ms, "logged_by": e.node, "level": e.level, "event": e.event} for e in lines]
+    return Screen(text=_format_log(lines, local=local_time).rstrip(), data=data)
+
+
+def _keys_of(session: Session, name: str) -> set[str]:
+    """Return the names and ids of a resource, or of a group and its resources, with those of their instances."""
+    rows: list[Mapping[str, Any]] = [*session.call(api.group.status()), *session.call(api.resource.status())]
+    named = [row for row in rows if name.casefold() in (row["name"].casefold(), row.get("group", "").casefold())]
+    if not named:
+        raise CommandFailed(5007, f"There is no group or resource {name!r}.", "resource-not-found")
+    return {one[key] for row in named for one in (row, *row["instances"]) for key in ("name", "id")}
+
+
+@query("log export")
+@argument("directory", FILE)
+@_SELECTION
+def export(session: Session, directory: str, age_s: int | None, node: str | None, local_time: bool) -> Screen:
+    """Write one file for each node, and a merged one."""
+    from cluster_cli import documents
+
+    session.busy("Collecting the logs...")
+    files, path = _files(session, _logs(session, node, age_s), local_time), Path(directory)
+    with _writing():
+        path.mkdir(parents=True, exist_ok=True)
+    for name, content in files.items():
+        documents.write(str(path / name), content)
+    return Screen(text=f"Written to {path.resolve()}: {', '.join(files)}", data={"files": list(files)})
+
+
+@query("log bundle")
+@argument("file", FILE, required=False)
+@_SELECTION
+def bundle(
+    session: Session, file: str | None, age_s: int | None = None, node: str | None = None, local_time: bool = False
+) -> Screen:
+    """Write a support bundle, without secrets."""
+    session.busy("Collecting logs, events and findings...")
+    files = _files(session, _logs(session, node, age_s), local_time)
+    with _writing():
+        return _archive(session, Path(file or "cluster-support.zip"), files)
+
+
+@contextlib.contextmanager
+def _writing() -> Iterator[None]:
     try:
-        if action.name == "support":
-            return _archive(session, Path(action.argument or "cluster-support.zip"), files)
-        (directory := Path(invocation.argument("copy") or ".")).mkdir(parents=True, exist_ok=True)
+        yield
     except OSError as error:
         raise CommandFailed(5, f"{error.filename} cannot be written: {error.strerror}.", "no-file") from error
-    for name, content in files.items():
-        documents.write(str(directory / name), content)
-    return Screen(text=f"Written to {directory.resolve()}: {', '.join(files)}", data={"files": list(files)})
+
+
+def _logs(session: Session, node: str | None, age_s: int | None) -> Logs:
+    since_ms = time.time_ns() // 1_000_000 - 1_000 * age_s if age_s else 0
+    return {row["name"]: _fetch(session, row["name"], since_ms) for row in session.call(api.node.status(node))}
+
+
+def _merged(logs: Logs) -> list[LogLine]:
+    return sorted((line for log in logs.values() for line in log), key=lambda line: line.at_ms)
+
+
+def _files(session: Session, logs: Logs, local: bool) -> dict[str, str]:
+    files = {f"{node.replace('/', '_')}_cluster.log": _format_log(log, local=local) for node, log in logs.items()}
+    return files | {"cluster.log": _format_log(_merged(logs), local=local), "cluster.obj": _objects(session)}
 
 
 def _fetch(session: Session, node: str, since_ms: int) -> list[LogLine]:
@@ -149,16 +217,24 @@ def _masked(document: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _set(invocation: Invocation, session: Session) -> Screen:
-    traced = [each for each in split_list((invocation.argument("trace") or "").casefold()) if each not in ("", "off")]
+@change("log set")
+@option("--level", Choice(*LEVEL_NUMBERS), "The least severity that is logged.")
+@option("--size", SIZE, "The size of each of a node's two log files.")
+@option("--trace", Word("component"), "Trace this component of the service, or 'off'. Can be repeated.", many=True)
+def set_(session: Session, level: str | None, size: int | None, trace: Sequence[str]) -> Screen:
+    """Change the log settings of all nodes."""
+    if not (level or size or trace):
+        raise UsageError("Give --level, --size or --trace.")
+    traced = [name for text in trace for name in split_list(text.casefold()) if name not in ("", "off")]
     if unknown := set(traced) - COMPONENTS.keys():
         raise CommandFailed(
             87, f"{min(unknown)!r} cannot be traced; use one of: {', '.join(COMPONENTS)}, off.", "bad-argument"
         )
-    level, size = str(number_argument(invocation, "level", 3)), amount_argument(invocation, "size", "MiB", 8)
-    if level not in LOG_LEVELS or not 1 <= size <= SIZE_MB_MAX:
-        raise CommandFailed(87, f"/level must be 0 to 5, and /size 1 to {SIZE_MB_MAX} MB.", "bad-argument")
-    values = {"Level": level, "Size": str(size), "Trace": ",".join(traced) or "off"}
-    given = [assigned(f"ClusterLog{name}", text) for name, text in values.items() if invocation.has(name.lower())]
+    values = {
+        "Level": LEVEL_NUMBERS.get(level or "", level),
+        "Size": size,
+        "Trace": trace and (",".join(traced) or "off"),
+    }
+    given = [assigned(f"ClusterLog{name}", value) for name, value in values.items() if value]
     session.change(api.cluster.set_private(given, []))
     return common.done("The log settings were changed on all nodes.")

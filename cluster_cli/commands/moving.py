@@ -80,4 +80,4 @@ def misplaced(row: Mapping[str, Any], *, target: str | None = None, source: str 
 
 
 def _explain(row: Mapping[str, Any]) -> str:
-    return f'For the cause, run: cluster explain "{row["name"]}" /last'
+    return f'For the cause, run: cluster explain "{row["name"]}" --last'

@@ -1,82 +1,117 @@
-"""``cluster network`` and ``cluster netinterface``."""
+"""``cluster network`` and ``cluster interface``."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.owners import Owner
-from cluster_cli import render
-from cluster_cli.commands import common
-from cluster_cli.grammar.syntax import Invocation
+from cluster_cli import commands
+from cluster_cli.commands import common, properties
+from cluster_cli.commands.declaration import argument, change, option, query
+from cluster_cli.commands.kinds import (
+    NETWORK,
+    NODE,
+    TEXT,
+)
+from cluster_cli.output import tables
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import Session
 
-if TYPE_CHECKING:
-    from clussvc.api.results.objects import InterfaceRow
-
-
-def run(invocation: Invocation, session: Session) -> Screen:
-    """Run the command."""
-    if invocation.object == "netinterface":
-        return _net_interface(invocation, session)
-    name = invocation.name
-    action = invocation.action
-    match action.name:
-        case "status":
-            screen = _table(session, name)
-            for one in (each for each in screen.data if each.get("subnets", [])[1:]):
-                session.note(f"{one['name']} is routed, and has the subnets {', '.join(one['subnets'])}.")
-            subject = f"network '{screen.data[0]['name']}'" if name else "all available networks"
-            return Screen(text=render.titled(f"Listing status for {subject}:", [screen.text]), data=screen.data)
-        case "listinterfaces":
-            found = session.call(api.network.interfaces(name))
-            subject = f"network interfaces on network '{name}'" if name else "all network interfaces"
-            return _interfaces(session, subject, found)
-        case "properties" | "privproperties":
-            return common.properties(invocation, session, "network")
-        case "rename":
-            session.change(api.network.rename(name or "", action.argument or ""))
-            return _table(session, action.argument)
-    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster network'.", "bad-argument")
+_NAME: Final = argument("network", NETWORK)
 
 
-def _net_interface(invocation: Invocation, session: Session) -> Screen:
-    node, network = invocation.argument("node"), invocation.argument("network")
-    action, which = invocation.action, "properties" if invocation.has("properties") else "private"
-    if action.assignments or action.names:
-        return common.change(action, session, Owner("netinterface", (node, network)), private=which == "private")
-    if action.name != "status":
-        lines = session.call(Owner("netinterface", (node, network)).properties(private=which == "private"))
-        title = f"Listing properties for {_describe_selection(node, network)}:"
-        return Screen(text=render.titled(title, render.property_lines("netinterface", lines, "")), data=lines)
-    return interfaces(session, node, network)
+@query("network list")
+@common.LIST_PARAMETERS
+def list_(session: Session, pattern: str | None) -> Screen:
+    """List networks."""
+    return common.matching(session, "network", status(session, None).data, pattern)
 
 
-def interfaces(session: Session, node: str | None, network: str | None = None) -> Screen:
-    """Show the interfaces of one node, of one network, or all."""
-    return _interfaces(
-        session, _describe_selection(node, network), session.call(api.net_interface.status(node, network))
+def status(session: Session, name: str | None) -> Screen:
+    """Show the status table."""
+    rows = session.call(api.network.status(name))
+    for row in rows:
+        if row.get("subnets", [])[1:]:
+            session.note(f"{row['name']} is routed, and has the subnets {', '.join(row['subnets'])}.")
+    subject = f"network '{rows[0]['name']}'" if name else "all available networks"
+    return tables.screen(session, "network", rows, f"Listing status for {subject}:")
+
+
+@query("network show")
+@_NAME
+def show(session: Session, network: str) -> Screen:
+    """Show a network with the interfaces of the nodes."""
+    (row,), attached = status(session, network).data, interfaces_on(session, network)
+    subnets = row["subnets"] if row.get("subnets", [])[1:] else []
+    facts = tables.facts([("Network", row["name"]), ("State", row["state"]), ("Subnets", subnets)], session.paint)
+    return Screen(text="\n".join([*facts, "", attached.text]), data={**row, "interfaces": attached.data})
+
+
+@change("network rename")
+@_NAME
+@argument("new_name", TEXT)
+def rename(session: Session, network: str, new_name: str) -> Screen:
+    """Rename a network."""
+    session.change(api.network.rename(network, new_name))
+    return tables.screen(session, "network", session.call(api.network.status(new_name)))
+
+
+properties.declare("network", "network", NETWORK)
+
+
+@query("network priorities")
+def priorities(session: Session) -> Screen:
+    """Show the order in which the internal networks are used."""
+    title = "Listing the internal networks in order of priority:"
+    return tables.names(
+        session, session.call(api.network.priorities()), "Internal networks", "Internal Networks", title
     )
 
 
-def _describe_selection(node: str | None, network: str | None) -> str:
-    if not node and not network:
-        return "all network interfaces"
+@change("network set-priority")
+@argument("network", NETWORK, many=True)
+def set_priority(session: Session, network: Sequence[str]) -> Screen:
+    """Set the order in which all internal networks are used."""
+    session.change(api.network.set_priorities([*network]))
+    return priorities(session)
+
+
+@query("network explain")
+@_NAME
+@common.EXPLAIN_OPTIONS
+def explain(session: Session, network: str, **options: Any) -> Screen:
+    """Explain a network's state, and what its failure would do."""
+    return commands.insight.explain_object(session, "network", network, **options)
+
+
+@query("interface list")
+@option("--node", NODE, "Only those of this node.")
+@option("--network", NETWORK, "Only those on this network.")
+def interfaces(session: Session, node: str | None, network: str | None = None) -> Screen:
+    """List network interfaces."""
+    return _interfaces(
+        session, describe_selection(node, network), session.call(api.net_interface.status(node, network))
+    )
+
+
+properties.declare("interface", "netinterface", NODE, NETWORK)
+
+
+def interfaces_on(session: Session, network: str | None) -> Screen:
+    """List the interfaces on a network, or on all."""
+    return _interfaces(session, describe_selection(None, network), session.call(api.network.interfaces(network)))
+
+
+def describe_selection(node: str | None, network: str | None) -> str:
+    """Describe which interfaces are meant."""
     of = f" of node '{node}'" if node else ""
     on = f" on network '{network}'" if network else ""
-    return f"network interfaces{of}{on}"
+    return f"network interfaces{of}{on}" if of or on else "all network interfaces"
 
 
-def _interfaces(session: Session, subject: str, found: list[InterfaceRow]) -> Screen:
-    for one in found:
-        if one["because"]:
-            session.note(f"{one['name']} has failed: {one['because']}.")
-    lines = render.INTERFACES.lines((one["node"], one["network"], one["address"], one["state"]) for one in found)
-    return Screen(text=render.titled(f"Listing status for {subject}:", lines), data=found)
-
-
-def _table(session: Session, name: str | None) -> Screen:
-    networks = session.call(api.network.status(name))
-    lines = render.NETWORKS.lines((one["name"], one["state"]) for one in networks)
-    return Screen(text="\n".join(lines), data=networks)
+def _interfaces(session: Session, subject: str, rows: Sequence[Mapping[str, Any]]) -> Screen:
+    for row in rows:
+        if row["because"]:
+            session.note(f"{row['name']} has failed: {row['because']}.")
+    return tables.screen(session, "netinterface", rows, f"Listing status for {subject}:")

@@ -1,9 +1,10 @@
-"""``/create`` and ``/addnodes`` with ``/nodes:HOST,...``: set up machines as nodes over ssh."""
+"""Sets up machines as nodes over ssh."""
 
 from __future__ import annotations
 
 import ipaddress
 import json
+from collections.abc import Sequence
 
 from clussvc import api
 from clussvc.admin.client import certificate_folder
@@ -11,8 +12,7 @@ from clussvc.global_update.checks.names import check_name
 from clussvc.insight.candidates import SUBNET_SEPARATOR
 from clussvc.insight.findings import FAIL, PASS
 from cluster_cli import ssh
-from cluster_cli.commands import certificates, node, validate
-from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.commands import access, node, validate
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
 from cluster_cli.survey import Survey, survey
@@ -21,52 +21,67 @@ UP_WITHIN_S = 120.0
 SUBNETS_WITHIN_S = 30.0
 
 
-def create(invocation: Invocation, session: Session, name: str) -> Screen:
-    """Create a cluster of the machines, and save an administrator certificate for the current user."""
+def create(
+    session: Session,
+    name: str,
+    hosts: Sequence[str],
+    port: str | None,
+    profile: str | None,
+    quorum: str | None,
+    disk: Sequence[str],
+) -> Screen:
+    """Create a cluster of the machines, and save an administrator certificate for the current user.
+
+    ``disk`` has the options of ``clussvc create`` for a quorum disk.
+    """
     if bad := check_name("cluster", name):
         raise CommandFailed(bad.status, bad.message, bad.code)
     directory = certificate_folder(name)
     if (directory / "key.pem").exists():
         message = (
             f"A cluster named {name} was created before; {directory} holds your certificate for it. To add machines,"
-            f" run 'cluster {name} /addnodes /nodes:HOST'. If that cluster no longer exists, delete the directory."
+            f" run 'cluster node add HOST --ssh --cluster {name}'. If that cluster no longer exists,"
+            " delete the directory."
         )
         raise CommandFailed(87, message, "bad-argument")
-    found = _validated(invocation, session, name)
+    found = _validated(session, hosts, port, profile, name)
     (first, host), *others = found.hosts.items()
     session.progress(
         f"Creating {name} on {first}, with the networks {', '.join(found.networks)} and the profile {found.profile}..."
     )
-    args = [f"--quorum={invocation.argument('quorumresource') or 'majority'}", *["--force"] * invocation.has("force")]
-    args += [f"--max-log-size={invocation.argument('maxlogsize') or 0}", f"--profile={found.profile}"]
+    args = [f"--quorum={quorum or 'majority'}", f"--profile={found.profile}", *disk]
     ssh.run(host, "clussvc", "create", f"--cluster={name}", *args, *found.node_arguments(first))
-    _start(host, f"run there: cluster /addnodes /nodes:{','.join(each for _, each in others)}" if others else "")
+    _start(host, f"run there: cluster node add --ssh {' '.join(each for _, each in others)}" if others else "")
     output = ssh.run(
         host,
         "cluster",
         "--output=json",
         "admincert",
-        certificates.account(),
+        access.account(),
         "/role:administrator",
         "/folder:-",
         "/wait",
     )
-    certificates.save_certificate(json.JSONDecoder().raw_decode(output, output.index('{\n  "'))[0], None)
-    if len(others) == 1 and not invocation.argument("quorumresource"):
-        session.note(f"Two nodes need a witness to tolerate the loss of one: cluster {name} /quorum /witness:PATH")
+    access.save_certificate(json.JSONDecoder().raw_decode(output, output.index('{\n  "'))[0], None)
+    if len(others) == 1 and not quorum:
+        session.note(
+            f"Two nodes need a witness to tolerate the loss of one: cluster quorum set-witness PATH --cluster {name}"
+        )
     return _join(session, found, dict(others))
 
 
-def add(invocation: Invocation, session: Session) -> Screen:
+def add(session: Session, hosts: Sequence[str], port: str | None, profile: str | None) -> Screen:
     """Add the machines to the cluster, with addresses on its existing networks in their order."""
     # A new cluster learns its subnets a few seconds after its first node is up.
     session.wait(lambda: WaitState.DONE if _subnets(session) else WaitState.PENDING, SUBNETS_WITHIN_S)
     if not (subnets := _subnets(session)):
-        raise CommandFailed(87, "The cluster's subnets are not known; add the machines with /join.", "bad-argument")
-    found = _validated(invocation, session, session.call(api.cluster.version())["cluster"], subnets)
+        raise CommandFailed(
+            87, "The cluster's subnets are not known; add the machines with 'cluster join'.", "bad-argument"
+        )
+    found = _validated(session, hosts, port, profile, session.call(api.cluster.version())["cluster"], subnets)
     if len(found.networks) != len(subnets):
         raise CommandFailed(
-            87, f"Each machine needs an address in {', '.join(subnets)}; or use /join there.", "bad-argument"
+            87, f"Each machine needs an address in {', '.join(subnets)}; or use 'cluster join' there.", "bad-argument"
         )
     return _join(session, found, found.hosts)
 
@@ -80,13 +95,16 @@ def _subnets(session: Session) -> tuple[str, ...]:
     )
 
 
-def _validated(invocation: Invocation, session: Session, cluster: str, subnets: tuple[str, ...] = ()) -> Survey:
-    if invocation.has("ipaddress") or invocation.has("node") or invocation.argument("addnodes"):
-        raise CommandFailed(
-            87, "With /nodes, names and addresses are read from the machines; do not give them.", "bad-argument"
-        )
+def _validated(
+    session: Session,
+    hosts: Sequence[str],
+    port: str | None,
+    profile: str | None,
+    cluster: str,
+    subnets: tuple[str, ...] = (),
+) -> Survey:
     session.progress("Validating the machines...")
-    found = survey(invocation, cluster, subnets)
+    found = survey(hosts, port, profile, cluster, subnets)
     text = "\n".join(validate.lines([each for each in found.findings if each["level"] != PASS]))
     if any(each["level"] == FAIL for each in found.findings):
         raise CommandFailed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
@@ -97,15 +115,18 @@ def _validated(invocation: Invocation, session: Session, cluster: str, subnets: 
 def _join(session: Session, found: Survey, hosts: dict[str, str]) -> Screen:
     for at, (name, host) in enumerate(hosts.items()):
         session.progress(f"Adding {name}...")
-        add_command, rest = f"cluster {session.target or '.'} /addnodes /nodes:", [*hosts.values()][at:]
+        add_command, rest = (
+            f"cluster node add --ssh{f' --cluster {session.target}' if session.target else ''} ",
+            [*hosts.values()][at:],
+        )
         try:
             token = session.call(api.cluster.make_join_token(name, 600))
             ssh.run(host, "clussvc", "join", "-", *found.node_arguments(name), stdin_text=token)
         except CommandFailed as failed:
-            raise _with_advice(failed, f"Fix that, then continue with: {add_command}{','.join(rest)}") from failed
-        _start(host, f"continue with: {add_command}{','.join(rest[1:])}" if rest[1:] else "")
+            raise _with_advice(failed, f"Fix that, then continue with: {add_command}{' '.join(rest)}") from failed
+        _start(host, f"continue with: {add_command}{' '.join(rest[1:])}" if rest[1:] else "")
         _wait_up(session, name)
-        certificates.update_addresses(session)
+        access.update_addresses(session)
     return node.status(session, None)
 
 

@@ -11,15 +11,18 @@ import itertools
 import statistics
 import time
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any, Final
 
 from clussvc import api
 from cluster_cli import render
-from cluster_cli.commands.insight import amount_argument
+from cluster_cli.commands.declaration import argument, change, option
+from cluster_cli.commands.kinds import (
+    GROUP,
+    SECONDS,
+)
 from cluster_cli.commands.moving import online_dependents
-from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Column, Screen, Table
 from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
@@ -31,18 +34,21 @@ REPORT: Final = Table(
 )
 
 
-def run(invocation: Invocation, session: Session) -> Screen:
-    """Run every step at least once, and repeat whole rounds until the time is up."""
-    seconds = amount_argument(invocation, "seconds", "s", 60 * amount_argument(invocation, "minutes", "min", 1))
-    groups = [session.call(api.group.status(name))[0] for name in invocation.args]
+@change("stress", local=True)
+@argument("names", GROUP, many=True)
+@option("--for", SECONDS, "Run for this long, then finish the round; 1min by default.", "seconds")
+def stress(session: Session, names: Sequence[str], seconds: int | None) -> Screen:
+    """Repeatedly fail, restart and move groups, and report the recovery times. Needs --force."""
+    seconds = 60 if seconds is None else seconds
+    groups = [session.call(api.group.status(name))[0] for name in names]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
         raise CommandFailed(
             87, "Name online groups, or online instances of parallel groups: cluster stress WEB", "bad-argument"
         )
-    if not invocation.has("yes"):
+    if not session.confirmed:
         raise CommandFailed(
             1223,
-            f"The clients of these groups would be interrupted repeatedly for {seconds} s. Add /yes.",
+            f"Clients of these groups would be interrupted repeatedly for {seconds} s. Add {session.option('force')}.",
             "not-confirmed",
         )
     session.reason = session.reason or "stress test"

@@ -5,42 +5,68 @@ from __future__ import annotations
 import itertools
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
 from cluster_cli import documents, drawings
-from cluster_cli.commands.insight import time_argument
+from cluster_cli.commands.declaration import argument, option, query
+from cluster_cli.commands.kinds import (
+    FILE,
+    GROUP,
+    TIME,
+    Word,
+)
 from cluster_cli.drawings import Rows, text
-from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.lists import split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import Session
+from cluster_cli.session import Session, UsageError
 
 STYLE: Final = Path(__file__).parents[1] / "console" / "pages" / "style.css"
 NOT_VALID: Final = 13
 """ERROR_INVALID_DATA."""
 
 
-def run(invocation: Invocation, session: Session) -> Screen:
-    """Run the command."""
-    if invocation.has("nodes"):
-        from cluster_cli.survey import survey
+_REPORT: Final = option(
+    "--report", FILE, "Also write an HTML report with diagrams of dependencies, networks and disks."
+)
 
-        title, found = "Validation", survey(invocation, invocation.cluster or "").findings
-    elif invocation.object == "validate":
-        title, found = "Validation", [*session.call(api.insight.validate(list(invocation.args)))]
-    else:
-        title, found = "Diagnosis", [*session.call(api.insight.diagnose(time_argument(invocation, "since")))]
-    if file := invocation.argument("report"):
-        documents.write(
-            file,
-            _render_page(title, "this machine", found, {})
-            if invocation.has("nodes")
-            else report_page(session, title, found),
-        )
-        session.note(f"The report was written to {file}.")
+
+@query("validate")
+@argument("group", GROUP, required=False, many=True)
+@option("--hosts", Word("host,..."), "Validate these machines, which are not nodes yet, as root over ssh.")
+@option("--port", Word("port"), "With --hosts: the port that the nodes will use.")
+@_REPORT
+def validate(session: Session, group: Sequence[str], hosts: str | None, port: str | None, report: str | None) -> Screen:
+    """Check for faults and weaknesses, without disruption.
+
+    For a GROUP, every possible owner is checked.
+    """
+    if hosts is None:
+        return _screen(session, "Validation", session.call(api.insight.validate([*group])), report)
+    if group:
+        raise UsageError("--hosts validates machines that are not nodes yet, and takes no names of groups.")
+    from cluster_cli.survey import survey
+
+    findings = survey(split_list(hosts), port, None, session.target or "").findings
+    return _screen(session, "Validation", findings, report, of_cluster=False)
+
+
+@query("diagnose")
+@option("--since", TIME, "Search from this time on; the last week by default.", "since_ms")
+@_REPORT
+def diagnose(session: Session, since_ms: int | None, report: str | None) -> Screen:
+    """Search the event history and all service logs for known failure patterns."""
+    return _screen(session, "Diagnosis", session.call(api.insight.diagnose(since_ms or 0)), report)
+
+
+def _screen(session: Session, title: str, found: Rows, report: str | None, *, of_cluster: bool = True) -> Screen:
+    if report:
+        page = report_page(session, title, found) if of_cluster else _render_page(title, "this machine", found, {})
+        documents.write(report, page)
+        session.note(f"The report was written to {report}.")
     status = NOT_VALID if any(each["level"] == "fail" for each in found) else 0
     return Screen(text="\n".join([*lines(found), "", summary(found)]).lstrip(), data=found, status=status)
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
+from cluster_cli.commands.kinds import PROPERTY, SETTING
 from cluster_cli.completion.names import Names, assignments
 from cluster_cli.verbs import program
-from cluster_cli.verbs.parameters import PROPERTY, SETTING
 
 _KINDS = {"config": "cluster", "notification": "cluster"}
 """The kind of object whose properties a command sets, where that is not the command's first word."""
@@ -45,10 +45,10 @@ def arguments(line: program.Line, prefix: str, names: Names) -> list[str]:
     current = next((each for at, each in enumerate(declared) if at == len(positional) or each.nargs == -1), None)
     if current is None:
         return []
-    if current.type not in (SETTING, PROPERTY):
+    if current.type.name not in (SETTING.name, PROPERTY.name):
         return _values(current, names)
     found = _properties(line, positional[0] if positional else None, given, names)
-    return assignments(found, prefix) if current.type is SETTING else found
+    return assignments(found, prefix) if current.type.name == SETTING.name else found
 
 
 def _values(parameter: click.Parameter, names: Names) -> list[str]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.grammar.spec import Invocation
 from cluster_cli.session import CommandFailed
 
 _EVERYWHERE: Final = "reason wait yes"

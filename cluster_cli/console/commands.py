@@ -9,11 +9,13 @@ from typing import Any, Final
 
 from clussvc.api.requests import Change
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
-from cluster_cli import render, secret_options
-from cluster_cli.commands import configuration
+from cluster_cli import render
+from cluster_cli.commands import configuration, preview
 from cluster_cli.console import allowed, conflicts, quantities
-from cluster_cli.execution import run_command
-from cluster_cli.grammar.syntax import Invocation, parse
+from cluster_cli.execution import run_command, with_secrets
+from cluster_cli.grammar.common_options import values_of
+from cluster_cli.grammar.spec import Invocation
+from cluster_cli.grammar.syntax import parse
 from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, Session
 
 NOTES_MAX: Final = 20
@@ -55,6 +57,7 @@ def run(session: PageSession, lines: Sequence[Sequence[object]], request: Mappin
     commands = [parse(each) for each in words]
     for each in commands:
         allowed.check_command(each)
+    commands = [*map(with_secrets, commands)]
     session.shown = request.get("unchanged", ())
     session.reason, session.whatif = commands[0].argument("reason") or "", bool(request.get("whatif"))
     conflicts.require_unchanged(session, session.shown)
@@ -77,7 +80,7 @@ def reply(session: Session, screen: render.Screen, command: str) -> dict[str, An
         "data": data,
         "notes": [*dict.fromkeys(session.notes)][:NOTES_MAX],
         "status": screen.status,
-        "problem": text.rpartition(render.failure(screen.status, ""))[2] if failed else "",
+        "problem": render.printable(screen.failure) or text if failed else "",
     }
 
 
@@ -91,14 +94,14 @@ def _run_together(session: PageSession, commands: Sequence[Invocation]) -> rende
     session.whatif, session.collecting = whatif, False
     if whatif:
         session.collected = changes
-        return configuration.what_if(session)
+        return preview.what_if(session)
     session.change_many(changes)
     return render.Screen(text="", data={"changed": True})
 
 
 def _shown_command(words: Sequence[str], command: Invocation) -> str:
     """Format a command for a shell, with its secrets masked."""
-    marked = {each.casefold() for each in secret_options.secret_names(command)}
+    marked = {each.casefold() for each in values_of(command).secret}
     credential = command.argument("credential")
 
     def masked(word: str) -> str:

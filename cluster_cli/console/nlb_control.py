@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from cluster_cli.commands import configuration
+from cluster_cli.commands import preview
 from cluster_cli.console import commands
 from cluster_cli.nlb import commands as nlb_commands
 from cluster_cli.nlb.syntax import parse
@@ -34,6 +34,6 @@ def run(session: Session, request: Mapping[str, Any]) -> dict[str, Any]:
 
 def _preview(session: Session) -> Screen:
     """Return only the warnings. A host's state is not a setting, and it interrupts clients without stopping a group."""
-    screen = configuration.what_if(session)
+    screen = preview.what_if(session)
     impact = screen.data.get("impact")
     return replace(screen, data={**screen.data, "values": [], "impact": impact if impact and impact["risky"] else None})

@@ -79,7 +79,7 @@ def upload(session: Session, request: Request) -> dict[str, Any]:
 
 def _certificate(session: Session, name: str, role: str, folder: Path) -> bytes:
     """Issue a client certificate, and return its files as a ZIP archive."""
-    from cluster_cli.commands.certificates import save_certificate
+    from cluster_cli.commands.access import save_certificate
 
     save_certificate(session.call(api.cluster.make_admin_certificate(name, role)), str(folder))
     with zipfile.ZipFile(content := io.BytesIO(), "w") as archive:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
 from clussvc import api
 from clussvc.model.resources.mirrors import DISK_TYPES
 from cluster_cli import templates
 from cluster_cli.file_servers.plan import Destination, PlannedResource, Properties
-from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.session import CommandFailed, Session
 
 DEFAULT_GROUP: Final = "FILES"
@@ -20,17 +20,17 @@ NEEDS_GROUP: Final = (
 _ADDRESS_TYPES: Final = ("IP Address", "IPv6 Address")
 
 
-def destination(invocation: Invocation, session: Session | None) -> Destination:
+def destination(options: Mapping[str, str], session: Session | None) -> Destination:
     """Return the group. It has no providers if it is new and the options lack them. Raises CommandFailed."""
-    group = invocation.argument("group") or DEFAULT_GROUP
-    given = {name: value for name in OPTIONS[1:] if (value := invocation.argument(name))}
+    group = options.get("group") or DEFAULT_GROUP
+    given = {name: options[name] for name in OPTIONS[1:] if name in options}
     if not given.get("mount", "/").startswith("/") or (given.get("mount") and not given["mount"].strip("/")):
         raise CommandFailed(
             87, f"The mount point {given['mount']} must be a directory such as /srv/data.", "bad-argument"
         )
     resources = session.call(api.resource.status()) if session else []
     groups = {each["name"].casefold(): each["name"] for each in session.call(api.group.status())} if session else {}
-    if session and invocation.has("group") and group.casefold() in groups and not given.keys() & {"address", "disk"}:
+    if session and "group" in options and group.casefold() in groups and not given.keys() & {"address", "disk"}:
         group = groups[group.casefold()]
         own = [_existing(session, each["name"], each["type"]) for each in resources if each["group"] == group]
         found = _in_existing(group, own, given.get("mount", ""))

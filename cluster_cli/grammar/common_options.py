@@ -4,9 +4,49 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE, Argument, OptionSpec, action, modifier
+from cluster_cli import commands
+from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE, Argument, Invocation, OptionSpec, Run, action, modifier
+from cluster_cli.lists import split_list
+from cluster_cli.render import Screen
+from cluster_cli.session import Session, UsageError, amount_of
 
 LISTINGS: Final = ("properties", "privproperties")
+
+
+def _properties(session: Session, line: Invocation) -> Screen:
+    from cluster_cli.grammar import properties
+
+    return properties.run(session, line)
+
+
+def values_of(line: Invocation) -> commands.secret_values.Values:
+    """Return the assignments of /prop and /priv, and the names of /secret."""
+    common, private = (option.assignments if (option := line.find(name)) else () for name in LISTINGS)
+    return commands.secret_values.Values(common, private, [*filter(None, split_list(line.argument("secret") or ""))])
+
+
+def hold(session: Session, line: Invocation) -> Screen:
+    """Run /hold."""
+    from clussvc.model.user_input import units
+
+    text = (line.argument("hold") or "1h").casefold()
+    if text not in ("off", "0") and not units.is_duration(text):
+        raise UsageError(f"/hold:{text} must be a duration such as 30m, 4h or 2d, or 'off'.")
+    return commands.maintenance.hold(
+        session, line.object, line.name, 0 if text == "off" else amount_of("/hold", text, "s")
+    )
+
+
+def by_declaration(*path: str) -> Run:
+    """Return the call of a command whose options have the same names in both syntaxes."""
+
+    def run(session: Session, line: Invocation) -> Screen:
+        from cluster_cli.grammar import derived
+
+        return derived.call(path, session, line)
+
+    return run
+
 
 WAIT = OptionSpec(
     name="wait",
@@ -27,6 +67,7 @@ _PROPERTIES = OptionSpec(
     argument=Argument.PROPERTIES,
     argument_help=" [NAME=VALUE[,VALUE...][:FORMAT] ...]",
     help="Show or set the common properties; /prop:NAME,... /usedefault resets them.",
+    run=_properties,
 )
 
 _PRIVATE = OptionSpec(
@@ -35,22 +76,16 @@ _PRIVATE = OptionSpec(
     argument=Argument.PROPERTIES,
     argument_help=" [NAME=VALUE[,VALUE...][:FORMAT] ...]",
     help="Show or set the private properties.",
+    run=_properties,
 )
 
-_USE_DEFAULT = OptionSpec(name="usedefault", modifier=True, help="With /prop or /priv: reset the named properties.").of(
+_USE_DEFAULT = modifier("usedefault", "", "With /prop or /priv: reset the named properties.").of(
     *LISTINGS, harmless=True
 )
 
 HELP = OptionSpec(name="help", aliases=("?",), modifier=True, help="Show this help.", actions=ANY_ACTION)
 
-RENAME = OptionSpec(
-    name="rename",
-    aliases=("ren",),
-    argument=Argument.REQUIRED,
-    needs_name=True,
-    argument_help=":NEWNAME",
-    help="Rename it.",
-)
+RENAME = action("rename", ":NEWNAME", "Rename it.", "ren", needs_name=True)
 
 REASON = OptionSpec(
     name="reason",
@@ -74,7 +109,10 @@ WHAT_IF = OptionSpec(
 COMMON = (_PROPERTIES, _PRIVATE, _USE_DEFAULT, REASON, WHAT_IF, HELP)
 
 HOLD = action(
-    "hold", "[:TIME|off]", "Maintenance mode: no automatic restarts or moves for this long (30m, 4h; default 1h)."
+    "hold",
+    "[:TIME|off]",
+    "Maintenance mode: no automatic restarts or moves for this long (30m, 4h; default 1h).",
+    run=hold,
 )
 
 NODES = modifier("nodes", ":HOST,...", "Machines that are not nodes yet; they must be reachable as root over ssh.")

@@ -2,10 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from enum import Enum, unique
 from types import MappingProxyType
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from clussvc.api.arguments import Assigned
+from cluster_cli import commands
+from cluster_cli.render import Screen
+from cluster_cli.session import Session, UsageError
+
+if TYPE_CHECKING:
+    from cluster_cli.commands.kinds import Word
 
 
 @unique
@@ -59,6 +68,12 @@ class OptionSpec(NamedTuple):
     """For a modifier: maps an action to another option that must also be given with that action."""
     excludes: tuple[str, ...] = ()
     """Options with which it cannot be combined."""
+    run: Run | None = None
+    """For an action: calls its command."""
+
+    def runs(self, run: Run) -> OptionSpec:
+        """Return this action with the call of its command."""
+        return self._replace(run=run)
 
     def of(self, *actions: str, **rules: Any) -> OptionSpec:
         """Return this modifier for the given actions, with further fields set."""
@@ -83,6 +98,8 @@ class ObjectSpec(NamedTuple):
     """The action that is used when none is given."""
     options: tuple[OptionSpec, ...] = ()
     help: str = ""
+    run: Run | None = None
+    """Calls the command of an action that has no call of its own."""
 
     def option(self, name: str) -> OptionSpec | None:
         """Return the option with that name or abbreviation, ignoring case."""
@@ -90,17 +107,99 @@ class ObjectSpec(NamedTuple):
         return next((spec for spec in self.options if wanted == spec.name or wanted in spec.aliases), None)
 
 
-def modifier(name: str, argument_help: str, help_: str) -> OptionSpec:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Option:
+    """A parsed option."""
+
+    name: str
+    argument: str | None = None
+    assignments: tuple[Assigned, ...] = ()
+    names: tuple[str, ...] = ()
+    """Bare property names, for ``/usedefault``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Invocation:
+    """A parsed ``cluster`` command."""
+
+    spec: ObjectSpec = field(compare=False, repr=False)
+    cluster: str | None
+    """The named cluster; None for the local one."""
+    object: str
+    args: tuple[str, ...]
+    """The positional arguments after the object; usually only its name."""
+    options: tuple[Option, ...]
+    wants_help: bool = False
+    warnings: tuple[str, ...] = ()
+    """Warnings about harmless parts of the command that have no effect."""
+    redundant: tuple[str, ...] = ()
+    """The options that :mod:`cluster_cli.grammar.redundant_options` must check before the command runs."""
+
+    @property
+    def name(self) -> str | None:
+        """The name of the object, if it was given."""
+        return self.args[0] if self.args else None
+
+    @property
+    def subject(self) -> str:
+        """The name, for an action that needs one."""
+        return self.name or ""
+
+    @property
+    def value(self) -> str:
+        """The argument of the action."""
+        return self.action.argument or ""
+
+    def find(self, name: str) -> Option | None:
+        """Return the option with that full name, if it was given."""
+        return next((option for option in self.options if option.name == name), None)
+
+    def has(self, name: str) -> bool:
+        """Return whether the option was given."""
+        return self.find(name) is not None
+
+    def argument(self, name: str) -> str | None:
+        """Return the option's argument; None if the option or its argument is missing."""
+        found = self.find(name)
+        return found.argument if found else None
+
+    def parsed(self, name: str, kind: Word) -> Any:
+        """Return the option's converted argument; None if it is missing. Raises UsageError."""
+        text = self.argument(name)
+        return None if text is None else commands.common.converted(f"/{name}", kind, text)
+
+    def required(self, name: str) -> str:
+        """Return the argument of an option that the action needs. Raises UsageError."""
+        text, declared = self.argument(name), self.spec.option(name)
+        if not text:
+            raise UsageError(f"/{self.action.name} needs /{name}{declared and declared.argument_help}.")
+        return text
+
+    @property
+    def action(self) -> Option:
+        """The command's single action. It is never a modifier."""
+        modifiers = {declared.name for declared in self.spec.options if declared.modifier}
+        doing = [option for option in self.options if option.name not in modifiers]
+        creating = next((option for option in doing if option.name == "create"), None)
+        return creating or (doing[0] if doing else Option(name=self.spec.default))
+
+
+Run = Callable[[Session, Invocation], Screen]
+
+
+def modifier(name: str, argument_help: str, help_: str, *aliases: str) -> OptionSpec:
     """Declare a modifier. ``argument_help`` also determines whether it takes an argument."""
     argument = (
         Argument.OPTIONAL if argument_help.startswith("[") else Argument.REQUIRED if argument_help else Argument.NONE
     )
-    return OptionSpec(name=name, argument=argument, modifier=True, argument_help=argument_help, help=help_)
+    return OptionSpec(
+        name=name, argument=argument, modifier=True, argument_help=argument_help, help=help_, aliases=aliases
+    )
 
 
-def action(name: str, argument_help: str, help_: str, *aliases: str, needs_name: bool = False) -> OptionSpec:
+def action(name: str, argument_help: str, help_: str, *aliases: str, **rules: Any) -> OptionSpec:
     """Declare an action. ``argument_help`` also determines whether it takes an argument."""
-    return modifier(name, argument_help, help_)._replace(modifier=False, aliases=aliases, needs_name=needs_name)
+    return modifier(name, argument_help, help_)._replace(modifier=False, aliases=aliases, **rules)
 
 
 def windows_only(names: str, argument_help: str, help_: str, *, is_action: bool = False) -> OptionSpec:

@@ -15,15 +15,17 @@ from __future__ import annotations
 import itertools
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
 from clussvc.api.arguments import Assigned
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
+from cluster_cli.commands import DERIVED, SUBJECTS
 from cluster_cli.grammar import modifiers
 from cluster_cli.grammar.objects import LATER_OBJECTS, OBJECT_KEYWORDS, OBJECTS
 from cluster_cli.grammar.objects.cluster import CLUSTER
-from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec
+from cluster_cli.grammar.spec import Argument, Invocation, ObjectSpec, Option, OptionSpec
+from cluster_cli.lists import split_list
 
 
 class SyntaxProblem(Exception):
@@ -45,60 +47,6 @@ class SyntaxProblem(Exception):
 
     def __str__(self) -> str:
         return self.message
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Option:
-    """A parsed option."""
-
-    name: str
-    argument: str | None = None
-    assignments: tuple[Assigned, ...] = ()
-    names: tuple[str, ...] = ()
-    """Bare property names, for ``/usedefault``."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Invocation:
-    """A parsed ``cluster`` command."""
-
-    cluster: str | None
-    """The named cluster; None for the local one."""
-    object: str
-    args: tuple[str, ...]
-    """The positional arguments after the object; usually only its name."""
-    options: tuple[Option, ...]
-    wants_help: bool = False
-    warnings: tuple[str, ...] = ()
-    """Warnings about harmless parts of the command that have no effect."""
-    redundant: tuple[str, ...] = ()
-    """The options that :mod:`cluster_cli.redundant_options` must check before the command runs."""
-
-    @property
-    def name(self) -> str | None:
-        """The name of the object, if it was given."""
-        return self.args[0] if self.args else None
-
-    def find(self, name: str) -> Option | None:
-        """Return the option with that full name, if it was given."""
-        return next((option for option in self.options if option.name == name), None)
-
-    def has(self, name: str) -> bool:
-        """Return whether the option was given."""
-        return self.find(name) is not None
-
-    def argument(self, name: str) -> str | None:
-        """Return the option's argument; None if the option or its argument is missing."""
-        found = self.find(name)
-        return found.argument if found else None
-
-    @property
-    def action(self) -> Option:
-        """The command's single action. It is never a modifier."""
-        spec = OBJECTS[self.object]
-        doing = [option for option in self.options if not _spec_of(spec, option).modifier]
-        creating = next((option for option in doing if option.name == "create"), None)
-        return creating or (doing[0] if doing else Option(name=spec.default))
 
 
 FORMATS: Final[Mapping[str, str]] = {
@@ -127,8 +75,11 @@ ARGS_MAX: Final = 4_096
 """The maximum number of arguments. The operating system's own limit is of the same order."""
 
 
-def parse(args: Sequence[str]) -> Invocation:
-    """Parse a command line without the program name. Raises SyntaxProblem."""
+def parse(args: Sequence[str], *, derived: bool = False) -> Invocation:
+    """Parse a command line without the program name. Raises SyntaxProblem.
+
+    The word of a derived object (:mod:`.derived`) is the name of a cluster, as in earlier releases, unless ``derived``.
+    """
     if len(args) > ARGS_MAX:
         raise SyntaxProblem(f"The command has {len(args)} arguments; the maximum is {ARGS_MAX}.")
     rest = list(args)
@@ -136,12 +87,12 @@ def parse(args: Sequence[str]) -> Invocation:
         if len(token) > 1 and token[0] in DASHES:
             raise SyntaxProblem(f"{token!r} begins with a typographic dash; type '-' or '/'.")
     cluster = rest.pop(0) if _is_legacy_cluster_name(rest) else _take_cluster(rest)
-    spec = _take_object(rest)
+    spec = _take_object(rest, derived)
     if spec is None and rest and not is_option(rest[0]):
         if cluster is not None:
             raise SyntaxProblem(f"{rest[0]!r} is not an object; {suggestion(rest[0], OBJECT_KEYWORDS) or _ALL_OBJECTS}")
         cluster = rest.pop(0)
-        spec = _take_object(rest)
+        spec = _take_object(rest, derived)
         if spec is None and rest and not is_option(rest[0]):
             hint = suggestion(cluster, OBJECT_KEYWORDS) or suggestion(rest[0], OBJECT_KEYWORDS) or _ALL_OBJECTS
             raise SyntaxProblem(f"Neither {cluster!r} nor {rest[0]!r} is an object; {hint}")
@@ -160,6 +111,7 @@ def parse(args: Sequence[str]) -> Invocation:
         )
     cluster, options = _read_options(spec, rest, cluster)
     invocation = Invocation(
+        spec=spec,
         cluster=cluster if cluster not in ("", ".") else None,
         object=spec.name,
         args=tuple(positional),
@@ -240,7 +192,11 @@ def _take_cluster(rest: list[str]) -> str | None:
     return None
 
 
-def _take_object(rest: list[str]) -> ObjectSpec | None:
+def _take_object(rest: list[str], derived: bool) -> ObjectSpec | None:
+    if derived and rest and rest[0].casefold() in DERIVED:
+        from cluster_cli.grammar.derived import object_of
+
+        return object_of(rest.pop(0).casefold())
     if rest and not is_option(rest[0]):
         found = OBJECT_KEYWORDS.get(rest[0].casefold())
         if found is not None:
@@ -365,23 +321,6 @@ def _assignment(token: str, object_: str) -> Assigned:
     return Assigned(name=name, text=without_quotes(value), parts=split_list(value), format=format_)
 
 
-def split_list(text: str) -> tuple[str, ...]:
-    """Split at commas outside double quotes, and unquote each part. An empty text has no parts."""
-    parts = []
-    current = ""
-    quoted = False
-    for char in text:
-        if char == '"':
-            quoted = not quoted
-        if char == "," and not quoted:
-            parts.append(current)
-            current = ""
-        else:
-            current += char
-    parts.append(current)
-    return tuple(without_quotes(part.strip()) for part in parts) if text else ()
-
-
 def _spec_of(spec: ObjectSpec, option: Option) -> OptionSpec:
     found = spec.option(option.name)
     assert found is not None, f"{option.name} is not an option of {spec.name}"
@@ -465,11 +404,11 @@ _WITH_CREATE: Final = {
 """The actions that may be combined with an object's /create."""
 
 
-def usage(object_: str | None, only: Sequence[str] = ()) -> str:
+def usage(spec: ObjectSpec | None, only: Sequence[str] = ()) -> str:
     """Return the help of one object, or of the program for None. ``only`` limits it to these options and their
     modifiers.
     """
-    if object_ is None:
+    if spec is None:
         lines = [
             "The syntax of this command is:",
             "",
@@ -479,7 +418,8 @@ def usage(object_: str | None, only: Sequence[str] = ()) -> str:
             "",
             "Objects:",
         ]
-        lines += [f"  {', '.join((spec.name, *spec.aliases)):<34} {spec.help}" for spec in OBJECTS.values()]
+        lines += [f"  {', '.join((one.name, *one.aliases)):<34} {one.help}" for one in OBJECTS.values()]
+        lines += [f"  {word:<34} {SUBJECTS[word].help}" for word in DERIVED]
         lines += [
             "",
             "Options may be written /option, -option or --option. With every command: --output json|yaml, --socket "
@@ -488,7 +428,6 @@ def usage(object_: str | None, only: Sequence[str] = ()) -> str:
             "'cluster --help' shows the Linux-style commands, such as 'cluster status' and 'cluster group move'.",
         ]
         return "\n".join(lines)
-    spec = OBJECTS[object_]
     token = "" if spec.name == "cluster" else f" {spec.name.upper()}"
     positional = f" {spec.args_usage}" if spec.args_usage else ""
     lines = [

@@ -12,7 +12,8 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Query
 from cluster_cli.grammar.objects import OBJECTS
-from cluster_cli.grammar.syntax import Invocation, Option, split_list
+from cluster_cli.grammar.spec import Invocation, Option
+from cluster_cli.lists import split_list
 
 PROPERTIES: Final = {
     r"\w*AdminExtensions": "the console shows every type from its declaration",

@@ -23,8 +23,8 @@ from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change, ChangeType, Declaration, QueryType, Start, StartType
 from clussvc.api.signatures import type_hints
 from clussvc.model.messages import Message
-from cluster_cli.grammar.syntax import split_list
 from cluster_cli.http_api.errors import bad_argument
+from cluster_cli.lists import split_list
 
 BASE: Final = "/api/v1"
 DEPTH_MAX: Final = 32

@@ -49,7 +49,7 @@ def translate(
     own = next(filter(None, guesses), node or "")
     if survey.conditions and not own:
         where = next(iter(survey.conditions.values()))
-        raise refusal(where, "the @ conditions depend on the node; name one with /node:NAME")
+        raise refusal(where, "the @ conditions depend on the node; name one with --node NAME")
     strangers = _strangers(survey, [own, *cluster_nodes])
     if strangers and len(strangers) == len(survey.conditions):
         raise refusal(*strangers[0])
@@ -103,7 +103,7 @@ def _owners(files: Sequence[tuple[str, Path | None]], known: Sequence[str], give
         owners[owners.index("", len(given))] = free[0]
     if not all(owners) or not len(files) == len(owners) == len({*owners}):
         example = ",".join(known[: len(files)] or ["NODE"] * len(files))
-        remedy = f"name the nodes in the order of the files, as in /node:{example}"
+        remedy = f"name the nodes in the order of the files, as in --node {example}"
         raise CommandFailed(87, f"Each keepalived file needs a different node of the cluster; {remedy}", "bad-argument")
     return owners
 

@@ -20,12 +20,12 @@ def rank_by_state(plan: Plan, own: str, nodes: Sequence[str]) -> None:
         _set_failback(group, election)
         _weigh(plan, group, gaps=(), preempts=election.preempts)
         source = f"The file describes only {own}" if own else "The file describes only one node"
-        plan.note(f"{source} (see /node). All nodes get its addresses, interface names and scripts.")
+        plan.note(f"{source} (see --node). All nodes get its addresses, interface names and scripts.")
         if own and election.is_master:
             group.preferred = [own]
         elif election.preempts:
             unknown = "which node it comes from" if election.is_master else "which node has the highest priority"
-            remedy = f"cluster group {shlex.quote(group.name)} /setowners:{','.join(['NODE'] * max(len(nodes), 2))}"
+            remedy = f"cluster group set-owners {shlex.quote(group.name)} {' '.join(['NODE'] * max(len(nodes), 2))}"
             plan.report(
                 group.where,
                 f"the file does not show {unknown}; give all nodes' files, or rank the nodes with: {remedy}",
@@ -101,7 +101,7 @@ def _weigh(plan: Plan, group: PlannedGroup, *, gaps: Sequence[int], preempts: bo
         plan.note(f"{group.where}: as in keepalived, {group.name} does not move for {names}: {reason}. {remedy}")
         return
     for each in group.weighted:
-        plan.note(f"A weighted check acts only once you start it: cluster group {shlex.quote(each.group)} /online")
+        plan.note(f"A weighted check acts only once you start it: cluster group start {shlex.quote(each.group)}")
         effect = f"{group.name} moves whenever {each.group} fails on its node and passes on another"
         if not preempts:
             remedy = "To prevent that, clear its SoftLocalDependencies."

@@ -95,7 +95,7 @@ class Feed:
         """Fetch the overview, and return whether anything changed."""
         due = time.monotonic() > self._paged_s + RENEW_S
         try:
-            answer = self._session.call(api.cluster.overview(LINES, -1 if due else self._status["index"]))
+            answer = self._session.client.send(api.cluster.overview(LINES, -1 if due else self._status["index"]))
         except AttributeError as problem:
             raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
         page = answer["page"]

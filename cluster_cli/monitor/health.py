@@ -32,6 +32,7 @@ def show(session: Session) -> Screen:
     lines = [
         f"Health of {data['cluster']}, as seen by {data['answered_by']}: {data['health']}. {data['headline']}",
         f"Tolerates one node failure: {tolerates}",
+        *(f"Operation {one['number']}: {one['description']}" for one in data.get("operations", ())),
         "",
         *GROUPS.lines(rows),
         *_more(data["group_count"] - len(data["groups"]), "groups"),

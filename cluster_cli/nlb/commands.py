@@ -105,7 +105,7 @@ def _control(invocation: NlbInvocation, session: Session) -> Screen:
     session.confirmed = session.confirmed or "yes" in invocation.options
     clusters = _clusters(invocation, session)
     if waits:
-        health.farm_health(session, clusters[0]["name"])  # Refuse before the change if the node cannot report it.
+        session.call(api.nlb.health(clusters[0]["name"]))  # Refuse before the change if the node cannot report it.
     results = [(cluster, _command(invocation, session, cluster)) for cluster in clusters]
     blocks, data, worst = [], [], 0
     for cluster, answers in results:
@@ -544,7 +544,7 @@ def _create(invocation: NlbInvocation, session: Session) -> Screen:
     other_nodes = [node for node in nodes if node.casefold() not in {host.casefold() for host in hosts}]
     changes += [api.resource.remove_owner(name, node) for node in other_nodes]
     session.change_many(changes)
-    session.note(f"Start it with 'cluster group \"{group}\" /online'.")
+    session.note(f"Start it with 'cluster group start \"{group}\"'.")
     return _hosts_screen(session, name)
 
 

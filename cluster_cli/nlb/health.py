@@ -6,32 +6,17 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.requests import Query, R
 from cluster_cli.nlb.syntax import NlbInvocation
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import Session
 
 STATUS_BY_HEALTH: Final = {"ok": 0, "offline": 0, "degraded": 1, "failed": 2, "unknown": 3}
 """The exit codes, which are those of a monitoring plugin."""
 
 
-def farm_health(session: Session, name: str | None) -> Sequence[Mapping[str, Any]]:
-    """Return the health of one farm or of all. Raises CommandFailed if the node runs an earlier release."""
-    return call_if_supported(session, api.nlb.health(name))
-
-
-def call_if_supported(session: Session, query: Query[R]) -> R:
-    """Run a query of the object Nlb that earlier releases lack."""
-    try:
-        return session.call(query)
-    except AttributeError as missing:
-        message = "The answering node runs an earlier release, which does not support this command."
-        raise CommandFailed(50, message, "not-supported") from missing
-
-
 def show_health(invocation: NlbInvocation, session: Session) -> Screen:
     """Show the named farm, or all farms."""
-    farms = farm_health(session, invocation.scope.cluster)
+    farms = session.call(api.nlb.health(invocation.scope.cluster))
     text = "\n\n".join("\n".join(_farm_lines(farm)) for farm in farms) or "There is no load-balanced cluster."
     return Screen(text=text, data=farms, status=max((STATUS_BY_HEALTH[each["health"]] for each in farms), default=0))
 

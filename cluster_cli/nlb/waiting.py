@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from clussvc import api
 from cluster_cli import impact
-from cluster_cli.nlb.health import call_if_supported, farm_health
 from cluster_cli.nlb.syntax import NlbInvocation
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session, WaitState
@@ -23,7 +22,7 @@ _NOT_RUNNING: Final = ("stopped", "suspended", "disconnected", "down", "offline"
 def await_drained(session: Session, name: str, nodes: Sequence[str], deadline_s: float | None) -> list[Any]:
     """Wait until these hosts have stopped. Return those that have not at the deadline, which is a monotonic time."""
     while True:
-        (farm,) = farm_health(session, name)
+        (farm,) = session.call(api.nlb.health(name))
         busy = [each for each in farm["hosts"] if each["node"] in nodes and each["state"] not in _NOT_RUNNING]
         if any(each["state"] == "unknown" for each in busy):
             # A host of an earlier release does not answer, but the local host notices when its heartbeats end.
@@ -40,7 +39,7 @@ def await_drained(session: Session, name: str, nodes: Sequence[str], deadline_s:
 def delete(invocation: NlbInvocation, session: Session) -> Screen:
     """Take a farm offline, and delete it. Its group is deleted too if that leaves it empty."""
     whole_group = "all" in invocation.options
-    plan = call_if_supported(session, api.nlb.deletion(invocation.args[0], whole_group))
+    plan = session.call(api.nlb.deletion(invocation.args[0], whole_group))
     name, group = plan["name"], plan["group"]
     if "yes" not in invocation.options:
         _confirm(session, plan)
@@ -77,7 +76,7 @@ def _confirm(session: Session, plan: Mapping[str, Any]) -> None:
 
 
 def _connections(session: Session, name: str) -> int:
-    return sum(each["connections"] or 0 for each in farm_health(session, name)[0]["hosts"])
+    return sum(each["connections"] or 0 for each in session.call(api.nlb.health(name))[0]["hosts"])
 
 
 def _stopped(session: Session, resources: Sequence[str]) -> bool:

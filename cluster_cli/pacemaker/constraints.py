@@ -130,7 +130,9 @@ def _ordered_pairs(cib: Cib, element: Element) -> Iterator[tuple[Reference, Refe
     alternatives = False
     for one in cib.children(element, "resource_set"):
         if alternatives:
-            raise Untranslated("require-all=false: within a group, set alternatives with 'cluster res NAME /setdep'")
+            raise Untranslated(
+                "require-all=false: within a group, set alternatives with 'cluster resource set-dependencies'"
+            )
         listed, sequential = members(cib, one, one.get("action", "start")), flag(one, "sequential", default=True)
         one.get("role")  # Pacemaker ignores the role of a set in an order.
         yield from itertools.product(ends, listed[:1] if sequential else listed, [element])

@@ -20,8 +20,8 @@ from cluster_cli.pacemaker.cib import Cib, is_true, score_of, time_ms
 from cluster_cli.pacemaker.outside_values import without_outside_values
 from cluster_cli.pacemaker.plan import ImportPlan, Stonith
 
-_REQUIRE: Final = "cluster /prop FencingRequired=1"
-_BREAK_TIES: Final = "cluster /prop FencingTieBreaker=1"
+_REQUIRE: Final = "cluster config set FencingRequired=1"
+_BREAK_TIES: Final = "cluster config set FencingTieBreaker=1"
 _TIMEOUTS: Final = ("pcmk_off_timeout", "pcmk_reboot_timeout", "pcmk_on_timeout", "pcmk_status_timeout")
 _TRANSLATED: Final = frozenset(
     {"action", "pcmk_off_action", "pcmk_reboot_action", *_TIMEOUTS}
@@ -77,9 +77,8 @@ def leave_devices_out(plan: ImportPlan, reason: str) -> None:
         name, common = device["name"], device["common"]
         if _enable_command(name) in plan.fence_commands:
             del common["Enabled"]
-        create = ["fence", name, "/create", f"/node:{device['node']}", f"/agent:{device['agent']}"]
-        private = ["/priv", *_assignments(device["private"])] if device["private"] else []
-        commands.append(shlex.join(["cluster", *create, "/prop", *_assignments(common), *private]))
+        create = ["fence", "create", name, "--node", device["node"], "--agent", device["agent"]]
+        commands.append(shlex.join(["cluster", *create, *_assignments(common), *_assignments(device["private"])]))
     plan.fence_commands[:] = [*commands, *(each for each in plan.fence_commands if each in (_REQUIRE, _BREAK_TIES))]
     plan.fence_changes.clear()
     plan.fence_notes.append("The import does not create the fence devices. Replace any SECRET in the commands below.")
@@ -130,7 +129,7 @@ def _assignments(values: Mapping[str, str]) -> list[str]:
 
 
 def _enable_command(name: str) -> str:
-    return shlex.join(["cluster", "fence", name, "/prop", "Enabled=1"])
+    return shlex.join(["cluster", "fence", "set", name, "Enabled=1"])
 
 
 def _property(cib: Cib, name: str, default: str) -> str:

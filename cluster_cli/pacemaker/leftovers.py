@@ -21,7 +21,7 @@ _CONTAINERS: Final = frozenset(
 _RESOURCES: Final = frozenset({"primitive", "template", "group", "clone", "master", "rsc_defaults"})
 _NO_EQUIVALENT: Final = "it has no equivalent in clussvc"
 _UNMANAGED: Final = "the resource is managed in clussvc; see 'cluster maintenance on --resource NAME'"
-_ROLES: Final = "roles are assigned with certificates: cluster admincert NAME /role:ROLE"
+_ROLES: Final = "roles are assigned with certificates: cluster certificate create NAME --role ROLE"
 _REMEDIES: Final = {
     "alert": "see 'cluster notification set --help'",
     **dict.fromkeys(("acl_role", "acl_target", "acl_group", "enable-acl"), _ROLES),

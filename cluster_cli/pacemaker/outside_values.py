@@ -23,6 +23,6 @@ def without_outside_values(
             kept[key] = value
             continue
         file = f"{_SECRETS}/{primitive}/{key}" if value == _CIB_SECRET else "FILE"
-        command = shlex.join(["cluster", kind, name, f"/secretfile:{key}={file}"])
+        command = shlex.join(["cluster", kind, "set", name, "--secret-file", f"{key}={file}"])
         plan.report(name, f"it is disabled, because the value of {key} is not in the file; set it with: {command}")
     return kept

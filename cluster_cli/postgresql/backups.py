@@ -7,22 +7,25 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
-import click
-
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.arguments import Assigned
 from clussvc.model.user_input import units
+from cluster_cli import commands
+from cluster_cli.commands.declaration import argument, change, flag, option, query
+from cluster_cli.commands.kinds import (
+    GROUP,
+    TEXT,
+    Choice,
+    Number,
+    Word,
+)
+from cluster_cli.output import tables, terminal
 from cluster_cli.postgresql import repository
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.postgresql.repository import await_operation, location_of, no_backups, repository_options, time_text
 from cluster_cli.render import Screen, printable
-from cluster_cli.session import WaitState
-from cluster_cli.verbs import tables, terminal
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.parameters import GROUP, TEXT, Subject, Word, argument, flag, option
-
-commands: Final = Subject("postgresql", "")
+from cluster_cli.session import Session, UsageError, WaitState
 
 SYNC_TIMEOUT_S: Final = 60.0
 _TYPES: Final = {"full": "full", "diff": "differential", "incr": "incremental"}
@@ -34,24 +37,24 @@ _SCHEDULES: Final = {
 _HOOKS: Final = {"command": "BackupCommand", "archive_command": "BackupArchiveCommand"}
 
 
-@commands.change("setup-backups")
+@change("postgresql setup-backups")
 @argument("group", GROUP)
 @repository_options
 @option("--full", Word("schedule"), "When to take full backups: as in a crontab, 'every 12h', or 'never'.")
 @option("--incremental", Word("schedule"), "When to take incremental backups.")
 @option("--time-zone", TEXT, "The time zone of the schedules.")
-@click.option("--keep", type=click.IntRange(1, 9_999_999), metavar="COUNT", help="How many full backups to keep.")
+@option("--keep", Number("count", 1, 9_999_999), "How many full backups to keep.")
 @option("--command", TEXT, "Take backups with this shell command instead of pgBackRest.")
 @option("--archive-command", TEXT, "The archive_command that goes with --command.")
 @flag("--off", "Stop archiving and backups. The repository is kept.")
-def setup_backups(call: Call, group: str, off: bool, **given: Any) -> Screen:
+def setup_backups(session: Session, group: str, off: bool, **given: Any) -> Screen:
     """Set up or change WAL archiving and scheduled backups, and take a backup.
 
     Turning archiving on restarts the replicas and switches over once. Options that are left out keep their values.
     """
     if off and any(given.values()):
-        raise click.UsageError("--off cannot be combined with other settings.")
-    database = Database(call, group)
+        raise UsageError("--off cannot be combined with other settings.")
+    database = Database(session, group)
     present = database.properties()
     if off:
         return _turn_off(database, present)
@@ -61,18 +64,18 @@ def setup_backups(call: Call, group: str, off: bool, **given: Any) -> Screen:
     archives = bool(wanted.get("BackupStanza") or wanted.get("BackupArchiveCommand"))
     restarts = archives and state["archive_mode"] != "on"
     risks = _risks(database, present, wanted, state) if archives else []
-    if call.dry_run:
+    if session.whatif:
         steps = "restart its replicas, switch over once, and " if restarts else ""
         text = "\n".join([*risks, f"{database.group} would {steps}take a backup. Nothing was changed."])
         return Screen(text=printable(text), data={"group": database.group, "switchover": restarts, "risks": risks})
-    call.session.accept_risks(risks)
-    call.session.on_risk = "proceed"
+    session.accept_risks(risks)
+    session.on_risk = "proceed"
     if wanted.get("BackupStanza"):
         database.job(database.primary_node, "backup.create_stanza", changes=changes)
         _check_nodes(database, changes=changes, system=state["system"])
     database.set({name: value for name, value in changes.items() if value is not None or present.get(name)})
     if restarts:
-        call.session.client.notes[:] = [each for each in call.session.client.notes if "without a restart" not in each]
+        session.client.notes[:] = [each for each in session.client.notes if "without a restart" not in each]
         _switch_over(database)
     primary = _primary(database, present)
     if archives:
@@ -92,9 +95,9 @@ def _changes(group: str, present: Mapping[str, Any], given: dict[str, Any]) -> d
     names_repository = any(given[name] for name in repository.OPTIONS)
     command = given["command"] or present.get("BackupCommand")
     if names_repository and any(given[key] for key in _HOOKS):
-        raise click.UsageError("--command and --archive-command cannot be combined with the options of pgBackRest.")
+        raise UsageError("--command and --archive-command cannot be combined with the options of pgBackRest.")
     if given["archive_command"] and not command:
-        raise click.UsageError("--archive-command needs --command.")
+        raise UsageError("--archive-command needs --command.")
     if command and not names_repository:
         return changes | {"BackupStanza": None, "BackupCommand": command}
     return changes | dict.fromkeys(_HOOKS.values()) | repository.repository_changes(group, present, given)
@@ -109,7 +112,7 @@ def _risks(
     if replaces and state["archive_mode"] != "off" and state["archive_command"] not in ("", "true", "/bin/true"):
         risks.append(f"The archive that {database.group} uses now would get no more WAL.")
     if moves and state["has_wal"]:
-        for each in database.call.session.call(api.resource.status()):
+        for each in database.session.call(api.resource.status()):
             if each["type"] == "PostgreSQL Copy" and location_of(database.properties(each["name"])) == location_of(
                 wanted
             ):
@@ -129,7 +132,7 @@ def _check_nodes(database: Database, **arguments: Any) -> None:
 
 def _switch_over(database: Database) -> None:
     """Get a primary with archive_mode on: a restarted replica if one can be promoted, or else the same server."""
-    session = database.call.session
+    session = database.session
     replicas = [each["name"] for each in database.nodes if each["role"] == "replica" and each["in_sync"]]
     for node in replicas:
         database.job(node, "backup.check_archiving")
@@ -138,14 +141,14 @@ def _switch_over(database: Database) -> None:
         database.refresh()
         return WaitState.DONE if all(database.node(each)["in_sync"] for each in replicas) else WaitState.PENDING
 
-    database.call.busy(f"Switching {database.group} over...")
+    database.session.busy(f"Switching {database.group} over...")
     session.wait(in_sync, SYNC_TIMEOUT_S)
     for node in replicas:
         with contextlib.suppress(CommandRefused):
             session.change(api.group.move(database.group, node))
             break
     else:
-        database.call.run("resource", database.primary, restart=True)
+        commands.resource.restart(database.session, database.primary)
         await_operation(database, "group online", database.group)
         return
     await_operation(database, "group move", database.group)
@@ -157,38 +160,38 @@ def _turn_off(database: Database, present: Mapping[str, Any]) -> Screen:
     text = f"{database.group} has no backups configured."
     if names:
         text = f"{database.group} would no longer be archived or backed up, so later commits could not be restored."
-        database.call.require_force(text)
-    if names and not database.call.dry_run:
+        database.session.require_force(text)
+    if names and not database.session.whatif:
         database.set(dict.fromkeys(names))
         text = f"Archiving and backups of {database.group} are off. The repository is kept."
     return Screen(text=printable(text), data={"group": database.group, "removed": names})
 
 
-@commands.change("backup")
+@change("postgresql backup")
 @argument("group", GROUP)
-@click.option("--type", "kind", type=click.Choice([*_TYPES]), default="incr", help="The type; by default incr.")
-def backup(call: Call, group: str, kind: str) -> Screen:
+@option("--type", Choice(*_TYPES), "The type; by default incr.", "kind")
+def backup(session: Session, group: str, kind: str | None) -> Screen:
     """Take a backup now."""
-    database = Database(call, group)
+    database, kind = Database(session, group), kind or "incr"
     present = database.properties()
     node = _primary(database, present)
     if not present.get("BackupStanza") and not present.get("BackupCommand"):
         raise no_backups(database)
-    if call.dry_run:
+    if session.whatif:
         return Screen(text=f"The {_TYPES[kind]} backup would be taken on {node}.", data={"type": kind, "node": node})
     taken = database.job(node, "backup.take", kind=kind)
     return Screen(text=_finished(taken), data=taken)
 
 
-@commands.query("backups")
+@query("postgresql backups")
 @argument("group", GROUP)
 @repository_options
-def backups(call: Call, group: str, **given: Any) -> Screen:
+def backups(session: Session, group: str, **given: Any) -> Screen:
     """List the backups and the recovery window.
 
     With --repository, it lists that repository instead of the group's own.
     """
-    database = Database(call, group)
+    database = Database(session, group)
     present, changes = database.properties(), repository.other_repository(database.group, given)
     if not changes and not present.get("BackupStanza") and not present.get("BackupCommand"):
         raise no_backups(database)
@@ -218,8 +221,8 @@ def backups(call: Call, group: str, **given: Any) -> Screen:
             for kind, at_s in found["due_s"].items()
         ),
     ]
-    lines = [*terminal.table(header, rows, call.paint), ""] if rows else []
-    return Screen(text="\n".join([*lines, *tables.facts(facts, call.paint)]), data=found)
+    lines = [*terminal.table(header, rows, session.paint), ""] if rows else []
+    return Screen(text="\n".join([*lines, *tables.facts(facts, session.paint)]), data=found)
 
 
 def _primary(database: Database, present: Mapping[str, Any]) -> str:

@@ -30,7 +30,7 @@ def node_states(database: Database, *, sizes: bool = False) -> dict[str, Any]:
 
 def recorded_in_sync(database: Database) -> list[str]:
     """Return the recorded synchronous set, which is empty only if there has never been a primary."""
-    return list(database.call.session.call(api.resource.status(database.primary))[0].get("in_step") or ())
+    return list(database.session.call(api.resource.status(database.primary))[0].get("in_step") or ())
 
 
 def refuse_during_upgrade(database: Database) -> None:
@@ -129,11 +129,11 @@ class DataExchange:
     def _finish(self, journal: Mapping[str, Any]) -> None:
         self.database.set({RECORD: None})
         self.database.job(journal["node"], "restore.finish")
-        self.database.call.session.client.notes.clear()  # They describe intermediate steps.
+        self.database.session.client.notes.clear()  # They describe intermediate steps.
 
     def _stop(self) -> None:
         database = self.database
-        database.call.session.on_risk = "proceed"
+        database.session.on_risk = "proceed"
         for group in (*database.reader_groups, database.group, database.replica_group):
             database.change_group("offline", group)
         database.refresh()
@@ -141,7 +141,7 @@ class DataExchange:
     def _commit(self, journal: Mapping[str, Any]) -> None:
         database = self.database
         if recorded_in_sync(database):
-            database.call.session.change(api.resource.force_leader(database.primary, journal["node"]))
+            database.session.change(api.resource.force_leader(database.primary, journal["node"]))
         else:
             database.set({"Initialize": 0}, database.primary)
         database.refresh()
@@ -150,7 +150,7 @@ class DataExchange:
                 database.job(each["name"], "restore.set_aside", journal=journal)
 
     def _start(self, journal: Mapping[str, Any], node: str | None) -> None:
-        database, session = self.database, self.database.call.session
+        database, session = self.database, self.database.session
         session.on_risk = "proceed"
         for group in (database.replica_group, database.group):
             session.change(api.group.clear_failures(group))
@@ -172,7 +172,7 @@ class DataExchange:
         try:
             yield
         except Exception:
-            self.database.call.session.note(
+            self.database.session.note(
                 f"{self.database.group} may be offline, and no data were removed. Repeat the command to continue, or go"
                 " back with 'cluster postgresql restore --undo'."
             )

@@ -12,8 +12,7 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change
-from cluster_cli.session import STATUS_PENDING, CommandFailed
-from cluster_cli.verbs.call import Call
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
 
 POLL_INTERVAL_S: Final = 0.1
 POLL_INTERVAL_MAX_S: Final = 1.0
@@ -25,14 +24,14 @@ _STATUS_NOT_SUPPORTED: Final = 50
 class Database:
     """The database of one group. The attributes are as of the last ``refresh``."""
 
-    def __init__(self, call: Call, group: str) -> None:
-        require_release(call)
-        self.call, self.group = call, group
+    def __init__(self, session: Session, group: str) -> None:
+        require_release(session)
+        self.session, self.group = session, group
         self.refresh()
 
     def refresh(self) -> None:
         """Query the current state."""
-        found = self.call.session.call(api.postgresql.describe(self.group))
+        found = self.session.call(api.postgresql.describe(self.group))
         self.group = found["group"]
         self.primary: str = found["primary"]
         self.replica: str = found["replica"]
@@ -61,12 +60,12 @@ class Database:
 
     def properties(self, resource: str = "") -> dict[str, Any]:
         """Return the private properties of a resource, by default of the replica. Secrets are masked."""
-        rows = self.call.session.call(api.resource.private(resource or self.replica))
+        rows = self.session.call(api.resource.private(resource or self.replica))
         return {each["name"]: each["value"] for each in rows}
 
     def set(self, values: Mapping[str, str | int | Sequence[str] | None], resource: str = "") -> None:
         """Set private properties of a resource, by default of the replica. None removes one."""
-        self.call.session.change(self.change_of(values, resource))
+        self.session.change(self.change_of(values, resource))
 
     def change_of(self, values: Mapping[str, str | int | Sequence[str] | None], resource: str = "") -> Change:
         """Return the change that ``set`` makes, for use in a batch."""
@@ -82,17 +81,15 @@ class Database:
 
     def change_group(self, operation: str, group: str, *arguments: str) -> None:
         """Bring a group ``online`` or ``offline``, and wait for that however long it takes."""
-        self.call.session.change(
-            api.group.online(group, *arguments) if operation == "online" else api.group.offline(group)
-        )
+        self.session.change(api.group.online(group, *arguments) if operation == "online" else api.group.offline(group))
         self.await_group(operation, group)
 
     def await_group(self, operation: str, group: str, *, optional: bool = False) -> bool:
         """Wait for an operation, and return whether it is done. If ``optional``, --timeout and --no-wait apply."""
-        limit_s = self.call.wait_limit_s if optional else None
-        self.call.watch(f"group {operation}", group)
-        self.call.busy(f"Waiting for {group} to be {operation}...")
-        answer = self.call.session.client.wait_for(f"group {operation}", group, limit_s=limit_s)
+        limit_s = self.session.timeout_s if optional else None
+        self.session.watch(f"group {operation}", group)
+        self.session.busy(f"Waiting for {group} to be {operation}...")
+        answer = self.session.client.wait_for(f"group {operation}", group, limit_s=limit_s)
         if answer["progress"] == "failed" and answer["final"]:
             raise failure(f"{group} did not {'come' if operation == 'online' else 'go'} {operation}: {answer['why']}")
         if answer["progress"] != "done" and limit_s:
@@ -101,7 +98,7 @@ class Database:
 
     def job(self, node: str, name: str, /, **arguments: Any) -> Any:
         """Run a job on a node, and return its result."""
-        return run_job(self.call, self.group, node, name, arguments)
+        return run_job(self.session, self.group, node, name, arguments)
 
 
 def failure(message: str, code: str = "failed") -> CommandFailed:
@@ -109,26 +106,28 @@ def failure(message: str, code: str = "failed") -> CommandFailed:
     return CommandFailed(STATUS_FAILED, message, code)
 
 
-def require_release(call: Call) -> None:
+def require_release(session: Session) -> None:
     """Fail if the answering node lacks the API object PostgreSQL."""
-    if not call.session.has_impact:
+    if not session.has_impact:
         message = "The answering node runs an earlier release, which does not support this command."
         raise CommandFailed(_STATUS_NOT_SUPPORTED, message, "not-supported")
 
 
-def run_job(call: Call, group: str, node: str, name: str, arguments: Mapping[str, Any], *, other: str = "") -> Any:
+def run_job(
+    session: Session, group: str, node: str, name: str, arguments: Mapping[str, Any], *, other: str = ""
+) -> Any:
     """Run a job and show its progress; see ``PostgreSQL.start_job``. It also runs with --dry-run."""
     job_id, shown, pause_s = os.urandom(12).hex(), "", POLL_INTERVAL_S
-    state = call.session.call(api.postgresql.start_job(group, node, job_id, name, json.dumps(arguments), other))
+    state = session.call(api.postgresql.start_job(group, node, job_id, name, json.dumps(arguments), other))
     answered_s = time.monotonic()
     while "progress" in state:
         if state["progress"] != shown:
             shown = state["progress"]
-            call.busy(f"{node}: {shown}...")
+            session.busy(f"{node}: {shown}...")
         time.sleep(pause_s)
         pause_s = min(pause_s * 1.1, POLL_INTERVAL_MAX_S)
         try:
-            state, answered_s = call.session.call(api.postgresql.job(node, job_id)), time.monotonic()
+            state, answered_s = session.call(api.postgresql.job(node, job_id)), time.monotonic()
         except CommandRefused as refused:
             if refused.report.code != "node-unreachable" or time.monotonic() - answered_s > UNREACHABLE_TIMEOUT_S:
                 raise

@@ -3,40 +3,39 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any, Final
 
-import click
-
 from clussvc import api
 from clussvc.model.resources.durability import REMARK_PREFIX, Durability, NodeOptions
+from cluster_cli.commands import preview
+from cluster_cli.commands.declaration import argument, change, flag, option
+from cluster_cli.commands.kinds import (
+    GROUP,
+    NODE,
+    Amount,
+    Number,
+)
+from cluster_cli.output import terminal
 from cluster_cli.postgresql.database import POLL_INTERVAL_S, Database, failure
 from cluster_cli.render import Screen, printable
-from cluster_cli.verbs import terminal
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.parameters import GROUP, NODE, Amount, Subject, argument, flag, option
-
-commands: Final = Subject("postgresql", "")
+from cluster_cli.session import Session, UsageError
 
 APPLY_TIMEOUT_S: Final = 60.0
 
 
-def _switch(names: str, help_: str) -> Callable[[Callable[..., Screen]], Callable[..., Screen]]:
-    return click.option(names, default=None, help=help_)
-
-
-@commands.change("durability")
+@change("postgresql durability")
 @argument("group", GROUP)
 @flag("--all", "A commit waits for all in-sync replicas. This is the default mode.", "all_")
-@click.option("--any", "any_", type=click.IntRange(1, 63), metavar="N", help="A commit waits for any N replicas.")
+@option("--any", Number("n", 1, 63), "A commit waits for any N replicas.", "any_")
 @flag("--async", "A commit waits for no replica.", "async_")
 @option("--max-lag", Amount("size", "MiB", 1, 10_000_000), "The lag beyond which a replica is not in sync.")
-@_switch("--strict/--no-strict", "Block commits while too few replicas are available.")
-@_switch("--remote-apply/--no-remote-apply", "A commit also waits until the replicas have replayed it.")
-@_switch("--same-site/--all-sites", "A commit waits only for replicas in the primary's site.")
+@flag("--strict/--no-strict", "Block commits while too few replicas are available.")
+@flag("--remote-apply/--no-remote-apply", "A commit also waits until the replicas have replayed it.")
+@flag("--same-site/--all-sites", "A commit waits only for replicas in the primary's site.")
 def durability(
-    call: Call,
+    session: Session,
     group: str,
     all_: bool,
     any_: int | None,
@@ -51,8 +50,8 @@ def durability(
     A change takes effect without a restart. Options that are left out keep their values.
     """
     if all_ + bool(any_) + async_ > 1:
-        raise click.UsageError("Give only one of --all, --any and --async.")
-    database = Database(call, group)
+        raise UsageError("Give only one of --all, --any and --async.")
+    database = Database(session, group)
     before = database.properties(database.primary) | database.properties()
     given: dict[str, int | None] = {"MaxLagMB": max_lag, "Strict": strict, "RemoteApply": remote_apply}
     given["SameSiteOnly"] = same_site
@@ -66,23 +65,28 @@ def durability(
             database.set(own, database.primary)
         if "RemoteApply" in changes:
             database.set({"RemoteApply": changes["RemoteApply"]})
-        if call.dry_run:
-            return preview(call)
+        if session.whatif:
+            return preview.what_if(session)
         _await_mode(database, after)
     return _show(database, after)
 
 
-@commands.change("configure-node")
+@change("postgresql configure-node")
 @argument("group", GROUP)
 @argument("node", NODE)
-@_switch("--never-synchronous/--synchronous", "No commit waits for the node, which then cannot take over without loss.")
-@_switch("--never-promoted/--promotable", "The node never becomes the primary, and no commit waits for it.")
+@flag("--never-synchronous/--synchronous", "No commit waits for the node, which then cannot take over without loss.")
+@flag("--never-promoted/--promotable", "The node never becomes the primary, and no commit waits for it.")
 @option("--delay", Amount("duration", "s", 0, 2_147_483), "Replay commits this much later. 0 ends the delay.")
 def configure_node(
-    call: Call, group: str, node: str, never_synchronous: bool | None, never_promoted: bool | None, delay: int | None
+    session: Session,
+    group: str,
+    node: str,
+    never_synchronous: bool | None,
+    never_promoted: bool | None,
+    delay: int | None,
 ) -> Screen:
     """Make a node's replica never synchronous, never promoted, or delayed."""
-    database = Database(call, group)
+    database = Database(session, group)
     node = database.node(node)["name"]
     before = database.properties(database.primary) | database.properties()
     changes = {}
@@ -96,7 +100,7 @@ def configure_node(
             others = [each for each in old if each.partition("=")[0].strip().casefold() != node.casefold()]
             changes[name] = [*others, entry] if wanted else others
     if not changes:
-        raise click.UsageError("Give an option, such as --never-promoted. 'durability' shows the present ones.")
+        raise UsageError("Give an option, such as --never-promoted. 'durability' shows the present ones.")
     if (never_promoted or delay) and node == database.owner:
         raise failure(f"{database.group} is on {node}. Move the group to another node first.", "bad-argument")
     after = before | changes
@@ -104,28 +108,20 @@ def configure_node(
     if len(left) < len(_candidates(database, before)):
         ready = sum(database.node(each)["in_sync"] for each in left)
         if after.get("Strict") and ready < (before.get("SynchronousCount") or 1):
-            call.require_force(f"Without {node}, too few replicas are in sync, and strict mode blocks all commits.")
+            session.require_force(f"Without {node}, too few replicas are in sync, and strict mode blocks all commits.")
         elif not left:
-            call.require_force(f"Without {node}, {database.group} has no replica that can take over.")
+            session.require_force(f"Without {node}, {database.group} has no replica that can take over.")
     database.set({name: value or None for name, value in changes.items()})
-    if call.dry_run:
-        return preview(call)
+    if session.whatif:
+        return preview.what_if(session)
     options = _node(after, node)
     return Screen(text=printable(f"{node}: {_options_text(options) or 'no restrictions'}"), data=options)
 
 
-def wait_limit_s(call: Call, default_s: float) -> float:
+def wait_limit_s(session: Session, default_s: float) -> float:
     """Return how long to wait for a change to take effect."""
-    if call.wait_limit_s is not None:
-        return call.wait_limit_s
-    return float("inf") if call.waits else default_s
-
-
-def preview(call: Call) -> Screen:
-    """Show what the changes that --dry-run has collected would do."""
-    from cluster_cli.commands import configuration
-
-    return call.with_difference(configuration.what_if(call.session))
+    limit_s = session.limit_s(default_s)
+    return float("inf") if limit_s is None else limit_s
 
 
 def _node(values: Mapping[str, Any], name: str) -> dict[str, Any]:
@@ -150,37 +146,37 @@ def _distant(database: Database, values: Mapping[str, Any]) -> set[str]:
     """Return the nodes for which commits do not wait because they are outside the owner's site."""
     if not values.get("SameSiteOnly") or values.get("Asynchronous"):
         return set()
-    sites = {each["name"]: each.get("site", "").casefold() for each in database.call.session.call(api.node.status())}
+    sites = {each["name"]: each.get("site", "").casefold() for each in database.session.call(api.node.status())}
     own = sites.get(database.owner or "")
     return {name for name, site in sites.items() if own and site != own}
 
 
 def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[str, Any]) -> None:
-    call, count = database.call, after.get("SynchronousCount") or 0
+    session, count = database.session, after.get("SynchronousCount") or 0
     for name, word in (("Strict", "strict"), ("RemoteApply", "remote-apply")):
         if after.get("Asynchronous") and after.get(name):
             remedy = f"Use --no-{word}, or choose --all or --any."
             raise failure(f"--{word} needs synchronous replication. {remedy}", "bad-argument")
     ready = sum(database.node(each)["in_sync"] for each in _candidates(database, after))
     if after.get("Asynchronous") and not before.get("Asynchronous"):
-        call.require_force("With asynchronous replication, a failover loses acknowledged commits.")
+        session.require_force("With asynchronous replication, a failover loses acknowledged commits.")
     elif before.get("Strict") and not after.get("Strict"):
-        call.require_force("Without strict mode, commits are acknowledged even if only the primary has them.")
+        session.require_force("Without strict mode, commits are acknowledged even if only the primary has them.")
     elif after.get("Strict") and database.primary_node and ready < (count or 1):
-        call.require_force(
+        session.require_force(
             f"Strict mode would block all commits. Synchronous replicas required: {count or 1}, available: {ready}."
         )
     elif after.get("SameSiteOnly") and not before.get("SameSiteOnly") and _distant(database, after):
-        call.require_force("With --same-site, the other site takes over only by force, which can lose commits.")
+        session.require_force("With --same-site, the other site takes over only by force, which can lose commits.")
     if after.get("SameSiteOnly") and not after.get("Asynchronous") and not _distant(database, after):
-        call.session.note("--same-site has no effect until the nodes have different values of the property Site.")
+        session.note("--same-site has no effect until the nodes have different values of the property Site.")
     if count > (available := len(_candidates(database, after))):
-        call.session.note(f"Only {available} of the replicas of {database.group} can be synchronous, not {count}.")
+        session.note(f"Only {available} of the replicas of {database.group} can be synchronous, not {count}.")
 
 
 def _is_effective(database: Database, values: Mapping[str, Any]) -> bool:
     """Return whether the primary's status shows this mode."""
-    (resource,) = database.call.session.call(api.resource.status(database.primary))
+    (resource,) = database.session.call(api.resource.status(database.primary))
     text = "".join(each["words"] for each in resource.get("copies", ()) if each["node"] == resource["node"])
     shown = "".join(each for each in text.split("; ") if each.startswith(REMARK_PREFIX))
     if _distant(database, values) & {each["name"] for each in database.nodes if each["in_sync"]}:
@@ -189,11 +185,11 @@ def _is_effective(database: Database, values: Mapping[str, Any]) -> bool:
 
 
 def _await_mode(database: Database, values: Mapping[str, Any]) -> None:
-    call = database.call
+    session = database.session
     if not database.primary_node or values.get("Standby"):
         return
-    call.busy("Waiting for the primary to apply the mode...")
-    deadline_s = time.monotonic() + wait_limit_s(call, APPLY_TIMEOUT_S)
+    session.busy("Waiting for the primary to apply the mode...")
+    deadline_s = time.monotonic() + wait_limit_s(session, APPLY_TIMEOUT_S)
     while not _is_effective(database, values) and time.monotonic() < deadline_s:
         time.sleep(POLL_INTERVAL_S)
         database.refresh()
@@ -202,7 +198,7 @@ def _await_mode(database: Database, values: Mapping[str, Any]) -> None:
 
 def _exceptions(database: Database) -> list[str]:
     """Describe the effective settings that void durability, each with the nodes that report it."""
-    (replica,) = database.call.session.call(api.resource.status(database.replica))
+    (replica,) = database.session.call(api.resource.status(database.replica))
     nodes: dict[str, list[str]] = {}
     for instance in replica["instances"]:
         for text in instance.get("durability_exceptions", ()):
@@ -238,7 +234,7 @@ def _show(database: Database, values: Mapping[str, Any]) -> Screen:
     title += " in the primary's site" * bool(distant)
     title += ", strict" * mode.strict + ", remote apply" * applies + " (not yet in effect)" * (not effective)
     rows = [(one["name"], one["role"] or "-", "yes" if one["in_sync"] else "no", _options_text(one)) for one in nodes]
-    table = terminal.table(("NODE", "ROLE", "IN SYNC", "OPTIONS"), rows, database.call.paint)
+    table = terminal.table(("NODE", "ROLE", "IN SYNC", "OPTIONS"), rows, database.session.paint)
     lines = [f"Mode:       {title}", "Guarantee:  " + "\n            ".join(guarantee)]
     if exceptions:
         lines.append("Exceptions: " + "\n            ".join(map(printable, exceptions)))

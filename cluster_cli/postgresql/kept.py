@@ -2,40 +2,43 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Any
 
 from clussvc.model.user_input import units
+from cluster_cli.commands.declaration import argument, change, option, query
+from cluster_cli.commands.kinds import (
+    GROUP,
+    NODE,
+    TEXT,
+)
+from cluster_cli.output import terminal
 from cluster_cli.postgresql.data_exchange import STAGED, node_states, refuse_during_upgrade
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.render import Screen, printable
-from cluster_cli.verbs import terminal
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.parameters import GROUP, NODE, TEXT, Subject, argument, option
-
-commands: Final = Subject("postgresql", "")
+from cluster_cli.session import Session
 
 
-@commands.query("kept")
+@query("postgresql kept")
 @argument("group", GROUP)
-def kept(call: Call, group: str) -> Screen:
+def kept(session: Session, group: str) -> Screen:
     """List the data that restores and upgrades have kept."""
-    database = Database(call, group)
+    database = Database(session, group)
     sets = _sets(database)
     rows = [
         [each["label"], each["node"], each["version"], units.rounded(each["size_bytes"], "B"), each["path"]]
         for each in sets
     ]
-    table = "\n".join(terminal.table(["LABEL", "NODE", "VERSION", "SIZE", "DIRECTORY"], rows, call.paint))
+    table = "\n".join(terminal.table(["LABEL", "NODE", "VERSION", "SIZE", "DIRECTORY"], rows, session.paint))
     return Screen(text=table if rows else printable(f"{database.group} has no kept data."), data=sets)
 
 
-@commands.change("discard")
+@change("postgresql discard")
 @argument("group", GROUP)
 @argument("label", TEXT)
 @option("--node", NODE, "Delete only the data on this node.")
-def discard(call: Call, group: str, label: str, node: str | None) -> Screen:
+def discard(session: Session, group: str, label: str, node: str | None) -> Screen:
     """Delete kept data permanently."""
-    database = Database(call, group)
+    database = Database(session, group)
     refuse_during_upgrade(database)
     holders = [each["node"] for each in _sets(database) if each["label"] == label]
     nodes = [each for each in holders if not node or each == database.node(node)["name"]]
@@ -46,8 +49,8 @@ def discard(call: Call, group: str, label: str, node: str | None) -> Screen:
         problem = f"{database.group} has no primary, so {label} may be the last good copy of its data"
         raise failure(f"{problem}. Start the group first.", "last-copy")
     text = f"{label} would be deleted permanently on {', '.join(nodes)}."
-    call.require_force(text)
-    if not call.dry_run:
+    session.require_force(text)
+    if not session.whatif:
         for each in nodes:
             database.job(each, "restore.discard", label=label)
         text = f"{label} was deleted on {', '.join(nodes)}."
@@ -57,7 +60,7 @@ def discard(call: Call, group: str, label: str, node: str | None) -> Screen:
 def _sets(database: Database) -> list[dict[str, Any]]:
     for each in database.nodes:
         if not each["up"]:
-            database.call.session.note(f"{each['name']} is down, and may have kept data too.")
+            database.session.note(f"{each['name']} is down, and may have kept data too.")
     found = (
         {"label": label, "node": node, **{name: each[name] for name in ("version", "size_bytes", "path")}}
         for node, state in node_states(database, sizes=True).items()

@@ -32,7 +32,7 @@ def check_replicas(database: Database, findings: Findings) -> list[str]:
     """Return the nodes whose servers run, and add a problem for each other one. Fail if there is no primary."""
     if not database.primary_node:
         raise failure(f"{database.group} has no primary. Bring it online first.", "not-running")
-    paused = {each["name"] for each in database.call.session.call(api.node.status()) if each["state"] == "Paused"}
+    paused = {each["name"] for each in database.session.call(api.node.status()) if each["state"] == "Paused"}
     for each in database.nodes:
         if each["name"] in paused:
             findings.add(each["name"], {"problems": ["the node is paused. Resume it"]})
@@ -45,7 +45,7 @@ class MajorUpgrade:
     """The major upgrade of one database."""
 
     def __init__(self, database: Database) -> None:
-        self._database, self._call = database, database.call
+        self._database, self._session = database, database.session
         self._record = Record(database, RECORD)
         self._command = f"cluster postgresql upgrade {shlex.quote(database.group)}"
 
@@ -57,7 +57,7 @@ class MajorUpgrade:
             if record["back"] or version != new["version"] or programs not in ("", new["programs"]):
                 options = "--rollback" if record["back"] else f"--to {new['version']}"
                 raise failure(f"An earlier command is unfinished. Complete it with: {self._command} {options}")
-            if self._call.dry_run:
+            if self._session.whatif:
                 return self._screen(f"The interrupted upgrade would continue with the step '{record.phase}'.")
             if record.phase != "convert" or record["term"] == self._database.term:
                 return self._continue()
@@ -85,7 +85,7 @@ class MajorUpgrade:
             f"{database.group} would be upgraded from PostgreSQL {facts['version']} to {version} on {node}.",
             "It would be down while pg_upgrade copies it, and could not fail over until a replica is rebuilt.",
         ]
-        if report := findings.verdict(self._call, plan, data):
+        if report := findings.verdict(self._session, plan, data):
             return report
         if database.properties().get("BackupStanza"):
             database.job(node, "backup.archive_now")
@@ -273,7 +273,7 @@ class MajorUpgrade:
             self._record.update(backed_up=True)
 
     def _note_remaining_work(self) -> None:
-        database, record, note = self._database, self._record, self._call.session.note
+        database, record, note = self._database, self._record, self._session.note
         present = database.job(database.primary_node, "upgrade.inspect_slots")
         if lost := [name for name in record["slots"] if name not in present]:
             note(f"The replication slots {', '.join(lost)} no longer exist. Create them again.")
@@ -289,9 +289,7 @@ class MajorUpgrade:
         if self._is_up(node):
             run_when_free(database, node, "upgrade.clean")
         else:
-            self._call.session.note(
-                f"{node} is down and keeps a partial copy. Remove it later: {self._command} --rollback"
-            )
+            self._session.note(f"{node} is down and keeps a partial copy. Remove it later: {self._command} --rollback")
         procedure.request_start(database, database.replica_group)
         able = [each["name"] for each in database.nodes if each["up"] and each["in_sync"]]
         if not able:
@@ -316,18 +314,18 @@ class MajorUpgrade:
 
     def roll_back(self, chosen: str | None) -> Screen:
         """Begin or continue the return to the old version."""
-        database, record, call = self._database, self._record, self._call
+        database, record, session = self._database, self._record, self._session
         if not record.phase:
             raise failure(f"{database.group} has not been upgraded, so there is nothing to roll back.")
         node = database.node(chosen)["name"] if chosen else record["node"]
         if record["back"] and record.phase == "done":
-            if not call.dry_run:
+            if not session.whatif:
                 run_when_free(database, record["converted_on"], "upgrade.clean")
             return self._screen(f"The last upgrade of {database.group} has already been rolled back.")
         if record["back"] and (node == record["node"] or record.phase != "exchange"):
-            return self._screen("The interrupted rollback would continue.") if call.dry_run else self._continue()
+            return self._screen("The interrupted rollback would continue.") if session.whatif else self._continue()
         if record.phase == "convert" or self._is_unexchanged():
-            if call.dry_run:
+            if session.whatif:
                 return self._screen("The upgrade would be abandoned. No commit would be lost.")
             self._abandon()
             return self._screen(self._running_again)
@@ -369,7 +367,7 @@ class MajorUpgrade:
         )
         findings.add(database.group, {"risks": [loss]})
         plan = f"{database.group} would stop, and return to PostgreSQL {old} with the data {label} on {node}."
-        return findings.verdict(self._call, [plan], {"group": database.group, "from": new, "to": old})
+        return findings.verdict(self._session, [plan], {"group": database.group, "from": new, "to": old})
 
 
 def _label(operation: str) -> str:

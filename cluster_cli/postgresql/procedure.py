@@ -7,8 +7,6 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 
-import click
-
 from clussvc import api
 from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change
@@ -16,9 +14,7 @@ from cluster_cli import polling, render
 from cluster_cli.commands import common
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_PENDING, CommandFailed, WaitState
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.errors import ExitCode
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
 
 BUSY_POLL_INTERVAL_S: Final = 2.0
 REPEAT: Final = "Repeat the command to continue."
@@ -49,21 +45,21 @@ class Findings:
         """Return the findings of one kind, each with its nodes."""
         return [f"{', '.join(nodes)}: {text.rstrip('.')}." for text, nodes in self._found[kind].items()]
 
-    def verdict(self, call: Call, plan: Sequence[str], data: Mapping[str, Any]) -> Screen | None:
+    def verdict(self, session: Session, plan: Sequence[str], data: Mapping[str, Any]) -> Screen | None:
         """Return the report if the command ends with the check, or None if the operation may begin."""
         found = {kind: self.sentences(kind) for kind in _LABELS}
-        if not found["problems"] and not call.dry_run:
+        if not found["problems"] and not session.whatif:
             if found["risks"]:
-                call.require_force(" ".join(found["risks"]))
+                session.require_force(" ".join(found["risks"]))
             for sentence in found["risks"] + found["notes"]:
-                call.session.note(render.printable(sentence))
+                session.note(render.printable(sentence))
             return None
         lines = [f"{label}: {each}" for kind, label in _LABELS.items() for each in found[kind]]
         result = "passed, but the warnings need --force" if found["risks"] else "passed"
         if found["problems"]:
-            result, call.exit_code = "failed", ExitCode.FAILED
+            result = "failed"
         text = "\n".join([*plan, "", *lines, f"The check {result}. Nothing was changed."])
-        return Screen(text=render.printable(text), data={**data, **found})
+        return Screen(text=render.printable(text), data={**data, **found}, status=int(bool(found["problems"])))
 
 
 class Record:
@@ -90,26 +86,19 @@ class Record:
         text = json.dumps(self.values | values)
         expected = ([assigned(self._name, self._text)], []) if self._text else ([], [self._name])
         change = api.resource.set_private(self._database.replica, [assigned(self._name, text)], [], *expected)
-        change_quietly(self._database.call, [*together, change])
+        change_quietly(self._database.session, [*together, change])
         self._text, self.values = text, self.values | values
 
 
-def change_quietly(call: Call, changes: Sequence[Change]) -> None:
+def change_quietly(session: Session, changes: Sequence[Change]) -> None:
     """Make changes atomically, without the service's notes, which later steps of the operation would outdate."""
-    call.session.change_many(changes)
-    call.session.client.notes.clear()
+    session.change_many(changes)
+    session.client.notes.clear()
 
 
 def set_property(database: Database, name: str, value: str) -> None:
     """Set a property of the replica."""
-    change_quietly(database.call, [api.resource.set_private(database.replica, [assigned(name, value)], [])])
-
-
-def absolute_path(_: click.Context, __: click.Parameter, value: str | None) -> str | None:
-    """Check an option that names a path on the nodes."""
-    if value is not None and not (value.startswith("/") and value.isprintable()):
-        raise click.BadParameter("give an absolute path.")
-    return value
+    change_quietly(database.session, [api.resource.set_private(database.replica, [assigned(name, value)], [])])
 
 
 def run_when_free(database: Database, node: str, name: str, /, **arguments: Any) -> Any:
@@ -120,28 +109,28 @@ def run_when_free(database: Database, node: str, name: str, /, **arguments: Any)
         except CommandFailed as failed:
             if failed.report.code != "job-running":
                 raise
-            database.call.busy(f"{failed.report.message.partition('. ')[0]}...")
+            database.session.busy(f"{failed.report.message.partition('. ')[0]}...")
         time.sleep(BUSY_POLL_INTERVAL_S)
 
 
 def stop(database: Database, *groups: str) -> None:
     """Take these groups offline, or by default the readers, the primary and the replicas, in that order."""
     for group in groups or (*database.reader_groups, database.group, database.replica_group):
-        database.call.busy(f"Stopping {group}...")
-        change_quietly(database.call, [api.group.offline(group)])
-        _require(*common.wait_for_outcome(database.call.session, "group offline", group, None))
+        database.session.busy(f"Stopping {group}...")
+        change_quietly(database.session, [api.group.offline(group)])
+        _require(*common.wait_for_outcome(database.session, "group offline", group, None))
     database.refresh()
 
 
 def request_start(database: Database, group: str, node: str | None = None) -> None:
     """Bring a group online without waiting for it, even if it has failed."""
-    change_quietly(database.call, [api.group.clear_failures(group)])
-    change_quietly(database.call, [api.group.online(group, node)])
+    change_quietly(database.session, [api.group.clear_failures(group)])
+    change_quietly(database.session, [api.group.online(group, node)])
 
 
 def instance_on(database: Database, node: str) -> str:
     """Return the name of the instance of the replicas' group on a node."""
-    return str(database.call.session.call(api.group.instance(database.replica_group, node)))
+    return str(database.session.call(api.group.instance(database.replica_group, node)))
 
 
 def start_primary(database: Database, node: str) -> None:
@@ -150,14 +139,14 @@ def start_primary(database: Database, node: str) -> None:
     if database.primary_node:
         return
     for group, target in ((instance_on(database, node), None), (database.group, node)):
-        database.call.busy(f"Starting {group}...")
+        database.session.busy(f"Starting {group}...")
         request_start(database, group, target)
         await_online(database, group, node)
 
 
 def await_online(database: Database, group: str, node: str, remedy: str = _FIX) -> None:
     """Wait until a group is online on a node, however long that takes. Fail if the node goes down."""
-    session = database.call.session
+    session = database.session
 
     def poll() -> tuple[WaitState, str]:
         state = polling.make_poll(session, "group online", group)()
@@ -169,7 +158,7 @@ def await_online(database: Database, group: str, node: str, remedy: str = _FIX) 
 
 def await_replicas(database: Database, in_sync: Collection[str]) -> None:
     """Wait until all replicas run, and those on the given nodes are in sync. --timeout and --no-wait limit this."""
-    session = database.call.session
+    session = database.session
 
     def poll() -> tuple[WaitState, str]:
         database.refresh()
@@ -185,8 +174,8 @@ def await_replicas(database: Database, in_sync: Collection[str]) -> None:
         reason = f"{database.group} is online, but the replicas on {', '.join(late)} are not ready yet."
         return WaitState.PENDING if late else WaitState.DONE, reason
 
-    database.call.busy("Waiting for the replicas...")
-    _require(*common.poll_for_outcome(session, poll, database.call.wait_limit_s))
+    database.session.busy("Waiting for the replicas...")
+    _require(*common.poll_for_outcome(session, poll, database.session.timeout_s))
 
 
 def _require(state: WaitState, reason: str, remedy: str = _FIX) -> None:

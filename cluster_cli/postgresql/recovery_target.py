@@ -8,25 +8,25 @@ from datetime import UTC, datetime
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
-import click
+from cluster_cli.session import UsageError
 
 KINDS: Final = ("time", "lsn", "name", "xid", "latest")
 NAME_BYTES_MAX: Final = 63
 
 
 def target_of(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the target as the jobs take it. Raises click.UsageError."""
+    """Return the target as the jobs take it. Raises UsageError."""
     kinds = [each for each in KINDS if given[each]]
     if len(kinds) != 1:
-        raise click.UsageError("Give exactly one of --time, --lsn, --name, --xid, --latest and --undo.")
+        raise UsageError("Give exactly one of --time, --lsn, --name, --xid, --latest and --undo.")
     (kind,) = kinds
     value = "" if kind == "latest" else utc_time(given[kind]) if kind == "time" else str(given[kind])
     if kind == "lsn" and not re.fullmatch(r"[0-9A-Fa-f]{1,8}/[0-9A-Fa-f]{1,8}", value):
-        raise click.UsageError(f"--lsn is {value!r}. Write a WAL position such as 0/3000060.")
+        raise UsageError(f"--lsn is {value!r}. Write a WAL position such as 0/3000060.")
     if kind == "name" and (not value.isprintable() or len(value.encode()) > NAME_BYTES_MAX):
-        raise click.UsageError(f"--name must be one line of at most {NAME_BYTES_MAX} bytes.")
+        raise UsageError(f"--name must be one line of at most {NAME_BYTES_MAX} bytes.")
     if given["exclusive"] and kind not in ("time", "xid"):
-        raise click.UsageError("--exclusive applies only to --time and --xid.")
+        raise UsageError("--exclusive applies only to --time and --xid.")
     details = {"exclusive": given["exclusive"], "timeline": given["timeline"] or 0, "backup": given["backup"] or ""}
     return {"kind": kind, "value": value, **details}
 
@@ -41,11 +41,11 @@ def utc_time(text: str) -> str:
         if found[3]:
             moment = moment.replace(tzinfo=UTC if found[3] == "UTC" else ZoneInfo(found[3]))
         if moment.utcoffset() != moment.replace(fold=1).utcoffset():
-            raise click.UsageError(f"--time {text!r} is ambiguous, because the clocks changed. Give its UTC offset.")
+            raise UsageError(f"--time {text!r} is ambiguous, because the clocks changed. Give its UTC offset.")
         return moment.astimezone(UTC).isoformat(" ")
     except (ValueError, KeyError, OSError, OverflowError):
         examples = "'2026-03-01 12:00:00+01' or '2026-03-01 12:00 Europe/Berlin'"
-        raise click.UsageError(f"--time is {text!r}. Give a date, a time and a zone, as in {examples}.") from None
+        raise UsageError(f"--time is {text!r}. Give a date, a time and a zone, as in {examples}.") from None
 
 
 def lost_commits(target: Mapping[str, Any]) -> str:

@@ -5,26 +5,27 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc import api
+from cluster_cli.commands.declaration import argument, change
+from cluster_cli.commands.kinds import (
+    GROUP,
+    NODE,
+)
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.render import Screen
-from cluster_cli.session import WaitState
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.parameters import GROUP, NODE, Subject, argument
+from cluster_cli.session import Session, WaitState
 
 OUT_OF_SYNC_TIMEOUT_S: Final = 30.0
 
-commands: Final = Subject("postgresql", "")
 
-
-@commands.change("reinit")
+@change("postgresql reinit")
 @argument("group", GROUP)
 @argument("node", NODE)
-def reinit(call: Call, group: str, node: str) -> Screen:
+def reinit(session: Session, group: str, node: str) -> Screen:
     """Replace the data of a replica with new data from the primary or a backup.
 
     This needs --force. The properties CloneFrom and CloneRateMB of the replica apply.
     """
-    database = Database(call, group)
+    database = Database(session, group)
     node, instance = (database.node(node)[key] for key in ("name", "group"))
     if node == database.owner:
         raise failure(f"{database.group} is on {node}. Move it first with 'cluster group move'.", "bad-argument")
@@ -41,17 +42,17 @@ def reinit(call: Call, group: str, node: str) -> Screen:
             "no-data",
         )
     effect = f"The data in {found['data']} on {node} would be deleted and replaced."
-    call.require_force(effect)
+    session.require_force(effect)
     result = {"group": database.group, "node": node}
-    if call.dry_run:
+    if session.whatif:
         return Screen(text=effect, data=result)
     database.change_group("offline", instance)
     try:
         _await_out_of_sync(database, node)
         database.set({"Discard": found["code"]})
     finally:
-        call.session.change(api.group.online(instance))
-    call.session.clear_notes()
+        session.change(api.group.online(instance))
+    session.clear_notes()
     done = database.await_group("online", instance, optional=True)
     return Screen(text=f"The replica on {node} {'has new data' if done else 'is being rebuilt'}.", data=result)
 
@@ -63,5 +64,5 @@ def _await_out_of_sync(database: Database, node: str) -> None:
         database.refresh()
         return WaitState.PENDING if database.node(node)["in_sync"] else WaitState.DONE
 
-    if database.call.session.wait(poll, OUT_OF_SYNC_TIMEOUT_S) is not WaitState.DONE:
+    if database.session.wait(poll, OUT_OF_SYNC_TIMEOUT_S) is not WaitState.DONE:
         raise failure(f"{node} is still needed as a synchronous replica, so its data were kept. Start another replica.")

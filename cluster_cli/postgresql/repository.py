@@ -3,36 +3,30 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import UTC, datetime
-from typing import Any, TypeVar
+from typing import Any
 
-import click
-
-from cluster_cli import secret_options
-from cluster_cli.grammar.syntax import Invocation, Option
+from cluster_cli.commands import properties
+from cluster_cli.commands.declaration import option, together
+from cluster_cli.commands.kinds import (
+    SETTING,
+    TEXT,
+    Word,
+)
+from cluster_cli.commands.secret_values import read_files
 from cluster_cli.postgresql.database import Database, failure
-from cluster_cli.verbs import properties
-from cluster_cli.verbs.call import joined
-from cluster_cli.verbs.parameters import SETTING, TEXT, Word, option
+from cluster_cli.session import UsageError
 
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 OPTIONS = ("repository", "stanza", "options", "secret_files")
 
 
-def repository_options(function: _Function) -> _Function:
-    """Declare the options."""
-    declarations: tuple[Callable[[Any], Any], ...] = (
-        properties.SECRET_FILE,
-        option(
-            "--option", SETTING, "A pgBackRest option; NAME= removes it. Can be repeated.", "options", multiple=True
-        ),
-        option("--stanza", TEXT, "The name of the database in the repository; by default that of the group."),
-        option("--repository", Word("path"), "A directory that all nodes share, or the path in an object store."),
-    )
-    for declare in declarations:
-        function = declare(function)
-    return function
+repository_options = together(
+    option("--repository", Word("path"), "A directory that all nodes share, or the path in an object store."),
+    option("--stanza", TEXT, "The name of the database in the repository; by default that of the group."),
+    option("--option", SETTING, "A pgBackRest option; NAME= removes it. Can be repeated.", "options", many=True),
+    properties.SECRET_FILE,
+)
 
 
 def options_in(values: Mapping[str, Any]) -> dict[str, str]:
@@ -60,7 +54,7 @@ def repository_changes(group: str, present: Mapping[str, Any], given: Mapping[st
     if given["repository"]:
         options["repo1-path"] = given["repository"].rstrip("/") or "/"
     if not options.get("repo1-path"):
-        raise click.UsageError("Give the repository with --repository.")
+        raise UsageError("Give the repository with --repository.")
     pairs = [(name, value) for name, value in options.items() if name not in REPEATABLE]
     pairs += [(name, value) for name, value in listed if name in REPEATABLE]
     changes = {
@@ -68,9 +62,7 @@ def repository_changes(group: str, present: Mapping[str, Any], given: Mapping[st
         "BackupOptions": [f"{name}={value}" for name, value in pairs if value],
     }
     if given["secret_files"]:
-        files = Option(name="secretfile", argument=joined(given["secret_files"]))
-        read = secret_options.with_files_read(Invocation(cluster=None, object="resource", args=(), options=(files,)))
-        changes["BackupSecrets"] = [f"{each.name}={each.text}" for one in read.options for each in one.assignments]
+        changes["BackupSecrets"] = [f"{one.name}={one.text}" for one in read_files(given["secret_files"])]
     return changes
 
 
@@ -88,8 +80,8 @@ def no_backups(database: Database) -> Exception:
 
 def await_operation(database: Database, operation: str, name: str) -> None:
     """Wait for an operation of ``Cluster.progress``, however long it takes."""
-    database.call.watch(operation, name)
-    ended = database.call.session.client.wait_for(operation, name)
+    database.session.watch(operation, name)
+    ended = database.session.client.wait_for(operation, name)
     if ended["progress"] != "done":
         raise failure(f"{name}: {str(ended['why']).rstrip('.')}. Correct that, and repeat the command.")
     database.refresh()

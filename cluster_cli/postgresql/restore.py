@@ -5,12 +5,18 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
-
-import click
+from typing import Any
 
 from clussvc.admin.client import CommandRefused
-from cluster_cli.postgresql import kept, restore_copy
+from cluster_cli.commands.declaration import argument, change, flag, option
+from cluster_cli.commands.kinds import (
+    GROUP,
+    NODE,
+    TEXT,
+    Number,
+    Word,
+)
+from cluster_cli.postgresql import restore_copy
 from cluster_cli.postgresql.data_exchange import (
     STAGED,
     DataExchange,
@@ -22,43 +28,39 @@ from cluster_cli.postgresql.database import Database, failure, run_job
 from cluster_cli.postgresql.recovery_target import lost_commits, target_of
 from cluster_cli.postgresql.repository import location_of, other_repository, repository_options
 from cluster_cli.render import Screen, printable
-from cluster_cli.session import CommandFailed
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.parameters import GROUP, NODE, TEXT, Subject, Word, argument, flag, option
-
-commands: Final = Subject("postgresql", "")
+from cluster_cli.session import CommandFailed, Session, UsageError
 
 
-@commands.change("restore")
+@change("postgresql restore")
 @argument("group", GROUP)
 @option("--time", TEXT, "Recover to this time, with its zone: '2026-03-01 12:00:00+01'.")
 @option("--lsn", TEXT, "Recover the WAL before this position.")
 @option("--name", TEXT, "Recover to this restore point of pg_create_restore_point().")
-@click.option("--xid", type=click.IntRange(3, 2**63), metavar="NUMBER", help="Recover to the end of this transaction.")
+@option("--xid", Number("number", 3, 2**63), "Recover to the end of this transaction.")
 @flag("--latest", "Recover to the end of the archive.")
 @flag("--exclusive", "Stop just before the time or the transaction.")
-@click.option("--timeline", type=click.IntRange(1), metavar="NUMBER", help="Follow this timeline.")
+@option("--timeline", Number("number", 1), "Follow this timeline.")
 @option("--backup", Word("label"), "Start from this backup.")
 @option("--node", NODE, "The node that restores, and becomes the primary.")
 @option("--into", Word("name"), "Restore into this new group, and leave GROUP unchanged.")
 @option("--address", TEXT, "The new group's IP address with its prefix length.")
-@click.option("--port", type=click.IntRange(1, 65_535), metavar="NUMBER", help="The new group's TCP port.")
+@option("--port", Number("number", 1, 65_535), "The new group's TCP port.")
 @option("--folder", Word("path"), "The new group's directory on every node.")
 @repository_options
 @flag("--undo", "Return to the data that the last restore has kept.")
 @option("--label", TEXT, "With --undo: return to these kept data.")
-def restore(call: Call, group: str, undo: bool, label: str | None, node: str | None, **given: Any) -> Screen:
+def restore(session: Session, group: str, undo: bool, label: str | None, node: str | None, **given: Any) -> Screen:
     """Restore a backup and recover it to a point in time, in place or into a new group.
 
     The database runs until the target has been reached beside it, and its data are kept. Repeat an interrupted command
     to continue it.
     """
     if any(given.values()) if undo else label:
-        raise click.UsageError("--label needs --undo, and --undo can be combined only with --label and --node.")
+        raise UsageError("--label needs --undo, and --undo can be combined only with --label and --node.")
     if not given["into"] and (given["address"] or given["port"] or given["folder"]):
-        raise click.UsageError("--address, --port and --folder need --into.")
+        raise UsageError("--address, --port and --folder need --into.")
     target = {} if undo else target_of(given)
-    database = Database(call, group)
+    database = Database(session, group)
     if not given["into"] and database.properties().get("Standby"):
         raise failure(f"{database.group} is a standby cluster. Promote it first, or use --into.", "standby-cluster")
     if not given["into"]:
@@ -69,15 +71,11 @@ def restore(call: Call, group: str, undo: bool, label: str | None, node: str | N
     return operation.into(given["into"], node, given) if given["into"] else operation.in_place(node)
 
 
-commands.add_command(kept.kept)
-commands.add_command(kept.discard)
-
-
 class _Restore:
     """A restore from the repository of ``database``, or from the one with the properties ``source``."""
 
     def __init__(self, database: Database, target: dict[str, Any], source: dict[str, Any]) -> None:
-        self._database, self._call, self._target, self._source = database, database.call, target, source
+        self._database, self._session, self._target, self._source = database, database.session, target, source
         self._values = database.properties()
         self._request = {"target": target, "source": location_of(source or self._values)}
         if not source and not self._values.get("BackupStanza"):
@@ -91,7 +89,7 @@ class _Restore:
             return _resume(exchange)
         node = choose_node(database, wanted, lambda name: STAGED in exchange.states[name]["sets"])
         is_latest = self._target["kind"] == "latest" and not self._source
-        archives = self._call.force and not self._call.dry_run and self._archive_now(required=is_latest)
+        archives = self._session.force and not self._session.whatif and self._archive_now(required=is_latest)
         plan = self._plan(node)
         self._require_same_database(exchange, plan)
         effects = [self._summary(database.group, plan)]
@@ -103,7 +101,7 @@ class _Restore:
                 "Until a replica is built again, there is no failover, and strict durability blocks commits.",
                 *exchange.warnings(),
             ]
-        if preview := _announce(self._call, effects, plan, risky=used):
+        if preview := _announce(self._session, effects, plan, risky=used):
             return preview
         result = self._stage(database, node)
         # For other targets than the latest, this lets a later restore reach the end of the abandoned timeline.
@@ -115,7 +113,7 @@ class _Restore:
         """Restore into a new group, or into the one that an earlier attempt has left."""
         source, exchange = self._database, None
         if restore_copy.group_exists(source, name):
-            exchange = DataExchange(Database(self._call, name))
+            exchange = DataExchange(Database(self._session, name))
             if exchange.database.group != source.group and exchange.can_resume(self._request):
                 return _resume(exchange)
             restore_copy.require_unused(exchange)
@@ -124,16 +122,16 @@ class _Restore:
         same_version = source.job(node, "restore.inspect")["version"] in ("", plan["version"])
         if exchange is None:
             restore_copy.create_group(source, name, node, given)
-        if preview := _announce(self._call, [self._summary(name, plan), "Nothing is discarded."], plan, risky=False):
+        if preview := _announce(self._session, [self._summary(name, plan), "Nothing is discarded."], plan, risky=False):
             return preview
-        exchange = exchange or DataExchange(Database(self._call, name))
+        exchange = exchange or DataExchange(Database(self._session, name))
         try:
             restore_copy.inherit(source, exchange.database, same_version=same_version)
             self._archive_now(required=False)
             result = self._stage(exchange.database, node)
         except (CommandFailed, CommandRefused):
             groups = f"{name} and {exchange.database.replica_group}"
-            self._call.session.note(f"The empty groups {groups} remain. Repeat the command, or delete them.")
+            self._session.note(f"The empty groups {groups} remain. Repeat the command, or delete them.")
             raise
         return self._done(exchange.run(node, STAGED, self._request, result), is_copy=True)
 
@@ -186,19 +184,19 @@ class _Restore:
         problem = f"{database.group} cannot archive its WAL, so the archive lacks the newest commits."
         if required:
             raise failure(f"{problem} Repair the archive, or stop the group to restore without them.", "archive-failed")
-        self._call.session.note(problem)
+        self._session.note(problem)
         return False
 
     def _stage(self, destination: Database, node: str) -> dict[str, Any]:
         is_copy = bool(self._source) or destination is not self._database
         arguments = {"target": self._target, "source": self._source, "is_copy": is_copy}
         return dict(
-            run_job(self._call, destination.group, node, "restore.stage", arguments, other=self._database.group)
+            run_job(self._session, destination.group, node, "restore.stage", arguments, other=self._database.group)
         )
 
     def _done(self, result: Mapping[str, Any], *, is_copy: bool) -> Screen:
         if is_copy:
-            self._call.session.note(
+            self._session.note(
                 f"{result['group']} is not backed up until you run 'cluster postgresql setup-backups'. Its"
                 " subscriptions are stopped until you add max_logical_replication_workers to its Settings."
             )
@@ -210,9 +208,9 @@ def _undo(exchange: DataExchange, label: str | None, wanted: str | None) -> Scre
     if exchange.can_resume(request):
         return _resume(exchange)
     if not label and unfinished.get("phase") == "begun" and unfinished["use"] == STAGED:
-        if not database.call.dry_run:
+        if not database.session.whatif:
             exchange.cancel(unfinished)
-        outcome = "would be" if database.call.dry_run else "is"
+        outcome = "would be" if database.session.whatif else "is"
         text = f"The interrupted restore has not changed {database.group}, and {outcome} cancelled."
         return Screen(text=printable(text), data={"group": database.group, "cancelled": True})
     labels = {each for state in exchange.states.values() for each in state["sets"]}
@@ -231,7 +229,7 @@ def _undo(exchange: DataExchange, label: str | None, wanted: str | None) -> Scre
         raise failure(f"{label} is from PostgreSQL {sets[node]['version']}. Undo the upgrade first.", "other-database")
     effects = [f"Plan: revert {database.group} to the kept data {label} on {node}."]
     effects += ["This discards all commits since then, and disconnects all clients. The present data are kept."]
-    preview = _announce(database.call, [*effects, *exchange.warnings()], {"label": label, "node": node}, risky=True)
+    preview = _announce(database.session, [*effects, *exchange.warnings()], {"label": label, "node": node}, risky=True)
     return preview or _outcome(exchange.run(node, label, request, {"label": label}))
 
 
@@ -239,17 +237,17 @@ def _resume(exchange: DataExchange) -> Screen:
     journal = exchange.unfinished
     effect = f"Plan: complete the interrupted restore of {exchange.database.group} on {journal['node']}."
     risky = bool(journal["result"]["kept"])
-    return _announce(exchange.database.call, [effect], journal["result"], risky=risky) or _outcome(exchange.resume())
+    return _announce(exchange.database.session, [effect], journal["result"], risky=risky) or _outcome(exchange.resume())
 
 
-def _announce(call: Call, effects: Sequence[str], data: Mapping[str, Any], *, risky: bool) -> Screen | None:
+def _announce(session: Session, effects: Sequence[str], data: Mapping[str, Any], *, risky: bool) -> Screen | None:
     """Say what will happen. Return the output if that is all that was asked for."""
     if risky:
-        call.require_force(" ".join(effects))
-    if call.dry_run:
+        session.require_force(" ".join(effects))
+    if session.whatif:
         return Screen(text=printable("\n".join([*effects, "Nothing was changed."])), data={**data, "effects": effects})
     for each in effects:
-        call.session.progress(printable(each))
+        session.progress(printable(each))
     return None
 
 

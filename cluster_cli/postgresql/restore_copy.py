@@ -7,13 +7,12 @@ from collections.abc import Mapping
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-import click
-
 from clussvc import api
-from clussvc.api.arguments import Assigned
-from cluster_cli.grammar.syntax import Option
+from cluster_cli import commands
+from cluster_cli.commands.secret_values import Values
 from cluster_cli.postgresql.data_exchange import DataExchange, recorded_in_sync
 from cluster_cli.postgresql.database import Database, failure
+from cluster_cli.session import UsageError
 
 _NOT_INHERITED: Final = re.compile(r"\s*(archive_|restore_command|recovery_|max_logical_replication_workers)", re.I)
 """With these settings, a copy would write into the archive of the original or take changes that are meant for it."""
@@ -21,13 +20,13 @@ _NOT_INHERITED: Final = re.compile(r"\s*(archive_|restore_command|recovery_|max_
 
 def group_exists(source: Database, name: str) -> bool:
     """Return whether the cluster has a group of this name."""
-    return any(each["name"].casefold() == name.casefold() for each in source.call.session.call(api.group.status()))
+    return any(each["name"].casefold() == name.casefold() for each in source.session.call(api.group.status()))
 
 
 def create_group(source: Database, name: str, node: str, given: Mapping[str, Any]) -> None:
     """Create an empty database group. With --dry-run, only check it."""
     if not given["address"] or not given["port"]:
-        raise click.UsageError("--into needs --address and --port for the new group.")
+        raise UsageError("--into needs --address and --port for the new group.")
     directory = given["folder"] or f"/var/lib/postgresql/{name}"
     for each in source.nodes:
         if each["up"]:
@@ -36,12 +35,10 @@ def create_group(source: Database, name: str, node: str, given: Mapping[str, Any
     if log := source.properties().get("LogFile"):
         log = str(PurePosixPath(log).with_name(f"postgresql-{name.replace('/', '_')}.log"))
     values["log"] = log or ""
-    assignments = tuple(Assigned(name=key, text=text, parts=(text,)) for key, text in values.items())
-    template = Option(name="", argument="postgresql-ha", assignments=assignments)
-    session = source.call.session
+    session = source.session
     as_json, session.json = session.json, True  # This leaves out the template's advice to start the group.
     try:
-        source.call.run("group", name, create=True, node=node, template=template)
+        commands.group_creation.from_template(session, name, node, Values(), "postgresql-ha", values)
     finally:
         session.json = as_json
 
@@ -57,7 +54,7 @@ def require_unused(exchange: DataExchange) -> None:
 
 def inherit(source: Database, copy: Database, *, same_version: bool) -> None:
     """Stop the empty group, and give it the settings, access rules and certificates of the original."""
-    copy.call.session.on_risk = "proceed"
+    copy.session.on_risk = "proceed"
     for group in (copy.group, copy.replica_group):
         copy.change_group("offline", group)
     theirs, own = source.properties(), copy.properties()

@@ -5,31 +5,29 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc import api
+from cluster_cli.commands.declaration import argument, flag, query
+from cluster_cli.commands.kinds import (
+    GROUP,
+)
+from cluster_cli.output import databases, overview, tables, terminal
 from cluster_cli.postgresql.database import Database
 from cluster_cli.render import Screen
-from cluster_cli.verbs import databases, overview, tables, terminal
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.errors import ExitCode
-from cluster_cli.verbs.parameters import GROUP, Subject, argument, flag
-
-commands: Final = Subject("postgresql", "")
+from cluster_cli.session import STATUS_UNHEALTHY, Session
 
 _HEADINGS: Final = ("NODE", "ROLE", "STATE", "IN SYNC", "TL", "LSN", "RECEIVE LAG", "REPLAY LAG", "VERSION", "NOTES")
 
 
-@commands.query("status")
+@query("postgresql status")
 @argument("group", GROUP)
 @flag("--check", "Exit with code 3 unless the health is ok.")
-def status(call: Call, group: str, check: bool) -> Screen:
+def status(session: Session, group: str, check: bool) -> Screen:
     """Show the role, state and lag of each server, and the last backup."""
-    parts = Database(call, group)
+    parts = Database(session, group)
     names = (parts.group, parts.replica_group, *parts.reader_groups)
-    own, *others = (call.session.call(api.group.health(name)) for name in names)
+    own, *others = (session.call(api.group.health(name)) for name in names)
     database, problems = own["database"], [*own["problems"]]
     problems += [each for other in others for each in other["problems"] if each not in problems]
     health = "degraded" if own["health"] == "ok" and any(each["health"] != "ok" for each in others) else own["health"]
-    if check and health != "ok":
-        call.exit_code = ExitCode.UNHEALTHY
     readers = [{"node": each["node"], "addresses": each["addresses"]} for each in others if _serves_readers(each)]
     facts = [
         ("Database", parts.group),
@@ -42,11 +40,11 @@ def status(call: Call, group: str, check: bool) -> Screen:
         ("Last full backup", databases.age(database, "last_full_backup_s")),
         ("Archive backlog", databases.backlog(database)),
     ]
-    lines = [*tables.facts(facts, call.paint), ""]
-    lines += terminal.table(_HEADINGS, [_row(each) for each in database["nodes"]], call.paint)
-    lines += overview.problem_section(problems, database["at_ms"], call.paint)
+    lines = [*tables.facts(facts, session.paint), ""]
+    lines += terminal.table(_HEADINGS, [_row(each) for each in database["nodes"]], session.paint)
+    lines += overview.problem_section(problems, database["at_ms"], session.paint)
     data = {**database, "health": health, "addresses": own["addresses"], "readers": readers, "problems": problems}
-    return Screen(text="\n".join(lines), data=data)
+    return Screen(text="\n".join(lines), data=data, status=STATUS_UNHEALTHY if check and health != "ok" else 0)
 
 
 def _serves_readers(group: databases.Data) -> bool:

@@ -5,34 +5,35 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-import click
-
+from cluster_cli import commands
+from cluster_cli.commands.declaration import argument, change, flag, option
+from cluster_cli.commands.kinds import (
+    GROUP,
+    NODE,
+    NodePath,
+    Number,
+)
+from cluster_cli.output import terminal
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.postgresql.major_upgrade import MajorUpgrade, check_replicas
-from cluster_cli.postgresql.procedure import Findings, absolute_path
+from cluster_cli.postgresql.procedure import Findings
 from cluster_cli.render import Screen
-from cluster_cli.verbs import terminal
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.parameters import GROUP, NODE, Subject, Word, argument, flag, option
+from cluster_cli.session import Session, UsageError
 
-commands: Final = Subject("postgresql", "")
-
-_PROGRAMS: Final = option(
-    "--programs", Word("directory"), "The directory of the new programs on every node.", callback=absolute_path
-)
+_PROGRAMS: Final = option("--programs", NodePath("directory"), "The directory of the new programs on every node.")
 
 
-@commands.change("update")
+@change("postgresql update")
 @argument("group", GROUP)
 @_PROGRAMS
-def update(call: Call, group: str, programs: str | None) -> Screen:
+def update(session: Session, group: str, programs: str | None) -> Screen:
     """Restart the servers with the installed minor version.
 
     The replicas restart first, one at a time, and the primary after one switchover. --dry-run shows the running and
     the installed versions.
     """
-    database, findings = Database(call, group), Findings()
+    database, findings = Database(session, group), Findings()
     running, primary = check_replicas(database, findings), database.primary_node
     present = str(database.properties().get("ProgramFolder") or "")
     wanted = programs or present
@@ -53,13 +54,13 @@ def update(call: Call, group: str, programs: str | None) -> Screen:
     steps = f"{', '.join(order)}, with {'one' if primary in order else 'no'} switchover."
     current = "All servers run the installed version."
     plan = [*_table(database, rows), f"Would restart {steps}" if order else current]
-    if report := findings.verdict(call, plan, {"nodes": rows, "restarts": order}):
+    if report := findings.verdict(session, plan, {"nodes": rows, "restarts": order}):
         return report
     if wanted != present:
         procedure.set_property(database, "ProgramFolder", wanted)
-    call.session.on_risk = "proceed"
+    session.on_risk = "proceed"
     for node in order:
-        if (screen := call.run("group", database.replica_group, restart=True, node=node)).status:
+        if (screen := commands.group.restart(session, database.replica_group, node)).status:
             return screen
     database.refresh()
     rows = versions() if order else rows
@@ -69,24 +70,26 @@ def update(call: Call, group: str, programs: str | None) -> Screen:
 
 def _table(database: Database, rows: Sequence[Mapping[str, Any]]) -> list[str]:
     cells = [(each["node"], database.node(each["node"])["role"], each["running"], each["installed"]) for each in rows]
-    return terminal.table(("NODE", "ROLE", "RUNNING", "INSTALLED"), cells, database.call.paint)
+    return terminal.table(("NODE", "ROLE", "RUNNING", "INSTALLED"), cells, database.session.paint)
 
 
-@commands.change("upgrade")
+@change("postgresql upgrade")
 @argument("group", GROUP)
-@click.option("--to", type=click.IntRange(10, 999), metavar="VERSION", help="The new major version, such as 18.")
+@option("--to", Number("version", 10, 999), "The new major version, such as 18.")
 @_PROGRAMS
 @flag("--rollback", "Return to the data and the version from before the last upgrade.")
 @option("--node", NODE, "With --rollback: use the old data of this node.")
-def upgrade(call: Call, group: str, to: int | None, programs: str | None, rollback: bool, node: str | None) -> Screen:
+def upgrade(
+    session: Session, group: str, to: int | None, programs: str | None, rollback: bool, node: str | None
+) -> Screen:
     """Upgrade to a new major version with pg_upgrade.
 
     All nodes are checked while the database runs; --dry-run does only that. The database is down while pg_upgrade
     copies it, and the old data are kept. If interrupted, repeat it.
     """
     if rollback == (to is not None) or (programs if rollback else node):
-        raise click.UsageError("Give either --to VERSION [--programs DIRECTORY] or --rollback [--node NODE].")
-    database = Database(call, group)
+        raise UsageError("Give either --to VERSION [--programs DIRECTORY] or --rollback [--node NODE].")
+    database = Database(session, group)
     if database.properties().get("Standby"):
         raise failure(f"{database.group} is a standby cluster, which must have its source's version. Promote it first.")
     operation = MajorUpgrade(database)

@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.reports import Report
 from cluster_cli import render
-from cluster_cli.verbs import terminal
+from cluster_cli.output import terminal
 
 
 @unique
@@ -48,6 +48,7 @@ _BY_CODE: Final = {
 }
 _BY_STATUS: Final = {
     0: ExitCode.SUCCESS,
+    3: ExitCode.UNHEALTHY,
     5: ExitCode.DENIED,
     87: ExitCode.USAGE,
     259: ExitCode.SUCCESS,

@@ -10,36 +10,13 @@ from typing import Final
 
 import click
 
+from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands.declaration import commands_of
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
 from cluster_cli.verbs import program
 
-_OTHER_WORDS: Final = {
-    "health": "status",
-    "move": "group move",
-    "drain": "node drain",
-    "standby": "node drain",
-    "stonith": "fence",
-    "shutdown": "stop --all",
-    "startup": "start --all",
-    **{word: f"config {word}" for word in ("undo", "rollback")},
-}
+_OTHER_WORDS: Final = {"shutdown": "stop --all", "startup": "start --all"}
 """First words that people try, with the commands that they probably mean."""
-_OTHER_VERBS: Final = {
-    ("node", "standby"): "node drain NODE",
-    ("node", "unstandby"): "node resume NODE",
-    ("node", "cordon"): "node pause NODE",
-    ("node", "uncordon"): "node resume NODE",
-    ("group", "enable"): "group start GROUP",
-    ("group", "disable"): "group stop GROUP",
-    ("resource", "clear-failures"): "group clear-failures GROUP",
-    **{(kind, "cleanup"): "group clear-failures GROUP" for kind in ("group", "resource")},
-    **{
-        (kind, other): f"{kind} {verb} {kind.upper()}"
-        for kind in ("group", "resource")
-        for other, verb in (("online", "start"), ("offline", "stop"))
-    },
-}
-"""Commands of pcs, kubectl and other objects, with their counterparts."""
 _NOT_FOUND: Final = {"fence": "fence-device-not-found", "resourcetype": "type-not-found"}
 
 
@@ -60,8 +37,7 @@ def of_refused_line(words: Sequence[str]) -> str:
         meant = f"cluster {subject} {second} {name}{' ...' if line.rest[2:] else ''}"
         return f"The command goes before the name; did you mean '{meant}'?"
     near = _closest(first, verbs)
-    meant = _OTHER_VERBS.get((subject, first)) or (near and f"{subject} {near}")
-    return f"'cluster {subject}' has no command {first!r}; did you mean 'cluster {meant}'?" if meant else ""
+    return f"'cluster {subject}' has no command {first!r}; did you mean 'cluster {subject} {near}'?" if near else ""
 
 
 def of_missing_verb(line: program.Line) -> str:
@@ -94,33 +70,21 @@ def of_failed_line(words: Sequence[str], code: str) -> str:
         meant = _first_word_meant(words)
         return f"There is no command or cluster {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
     if code == "unknown-cluster" and line.path[0] not in OBJECT_KEYWORDS:
-        if line.path == ("status",) and len(line.rest) == 1:
-            remedy = f"For the status of the group {line.rest[0]!r}, use 'cluster group show {line.rest[0]}'."
-        elif verb := _omitted_verb(line):
-            remedy = f"For the command, use '{shlex.join(('cluster', *line.path, verb, *line.rest))}'."
-        else:
-            remedy = f"For the command, use '{typed} {'--all' if _takes_all(line) else '--help'}'."
+        verb = _omitted_verb(line)
+        meant = shlex.join(("cluster", *line.path, verb, *line.rest)) if verb else f"{typed} --help"
+        remedy = f"For the command, use '{meant}'."
         return f"This line names a cluster {line.path[0]!r}, which is unknown. {remedy}"
     if not names_missing_object(words, code):
         return ""
-    kind = OBJECT_KEYWORDS[line.path[0]].name
-    # Never suggest --all for a change whose object was forgotten.
-    if line.path[-1] == "list":
-        remedy = "For the list, add --all." if line.rest else f"For the list, use '{typed} --all'."
-    else:
-        remedy = f"For the command, put a name directly after {line.path[-1]!r}; see '{typed} --help'."
-    return f"This line names a {kind} {line.path[-1]!r}, which does not exist. {remedy}"
+    remedy = f"For the command, see '{typed} --help'."
+    return f"This line names a {OBJECT_KEYWORDS[words[0]].name} {words[1]!r}, which does not exist. {remedy}"
 
 
 def names_missing_object(words: Sequence[str], code: str) -> bool:
     """Return whether the line failed because no object is named like the command in it, as in ``group list``."""
     line = program.split(words)
-    spec = OBJECT_KEYWORDS.get(line.path[0]) if line.path[1:] else None
+    spec = OBJECT_KEYWORDS.get(words[0]) if line.path[1:] and words[1:] else None
     return spec is not None and code == _NOT_FOUND.get(spec.name, f"{spec.name}-not-found")
-
-
-def _takes_all(line: program.Line) -> bool:
-    return any("--all" in each.opts for each in line.command.params)
 
 
 def _first_word_meant(words: Sequence[str]) -> str:
@@ -128,11 +92,10 @@ def _first_word_meant(words: Sequence[str]) -> str:
     first, second = (*words, "", "")[:2]
     if first in _OTHER_WORDS:
         return _OTHER_WORDS[first]
-    for subject, verb in ((second.removesuffix("s"), first), (_closest(first, program.COMMANDS), second)):
-        top = program.top_command(subject)
-        if isinstance(top, click.Group) and verb in top.commands:
-            return f"{subject} {verb}"
-    near = _closest(first, program.COMMANDS, 0.8)
+    subject = _closest(first, SUBJECTS)
+    if (subject, second) in commands_of(subject):
+        return f"{subject} {second}"
+    near = _closest(first, SUBJECTS, 0.8)
     # The cluster.exe syntax suggests its own object keywords.
     return "" if near in OBJECT_KEYWORDS else near
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 import itertools
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
@@ -11,83 +10,64 @@ import click
 
 from clussvc.model.security.secrets import masked_text
 from cluster_cli import streams
+from cluster_cli.commands import DERIVED, SECTIONS, SUBJECTS, declaration
+from cluster_cli.commands.declaration import commands_of
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
+from cluster_cli.session import UsageError
+from cluster_cli.verbs import aliases
 from cluster_cli.verbs.errors import ExitCode, print_failure
+from cluster_cli.verbs.parser import Parser
 
-COMMANDS: Final = {
-    "status": "status:status",
-    "group": "groups:group",
-    "resource": "resources:resource",
-    "node": "nodes:node",
-    "network": "networks:network",
-    "fence": "fencing:fence",
-    "mirror": "mirrors:mirror",
-    "file-server": "file_servers:file_server",
-    "quorum": "quorum:quorum",
-    "config": "configuration:config",
-    "maintenance": "operation:maintenance",
-    "rebalance": "operation:rebalance",
-    "stop": "operation:stop",
-    "start": "operation:start",
-    "events": "history:events",
-    "log": "history:log",
-    "availability": "history:availability",
-    "notification": "notifications:notification",
-    "postgresql": "postgresql:postgresql",
-    "type": "catalogue:type_",
-    "template": "catalogue:template",
-}
-"""The first word of each command, with its module in :mod:`.commands` and its name there, in the order of the help."""
-
-_ALIASES: Final = {
-    **{word: spec.name for word, spec in OBJECT_KEYWORDS.items() if spec.name in COMMANDS},
-    "resourcetype": "type",
-    "restype": "type",
-    "fileserver": "file-server",
-    **{f"{word}s": word for word in ("log", "notification", "type", "template")},
-    "event": "events",
-}
 _LEADING_OPTIONS: Final = ("--output", "-o", "--socket", "--cluster")
 """The options that may also stand before the command's words."""
 _HELP: Final = ("--help", "-h")
+_SHARED: Final = {(word,) for word in SUBJECTS if word in OBJECT_KEYWORDS}
+"""For a command that the cluster.exe grammar has under the same name, a mistake keeps the exit code of that syntax."""
 
-_EPILOG: Final = """\b
-Examples:
-  cluster status
-  cluster group move WEB NODE2
-  cluster node drain NODE2 --wait
-  cluster resource set APP Port=8080 --dry-run
+_INTRODUCTION: Final = """Administer a high-availability cluster.
 
-'cluster /?' shows the cluster.exe syntax, which also has explain, simulate, validate, diagnose, monitor, stress, import
-and admincert. A line that is valid in that syntax keeps its meaning: 'cluster group list' shows the group named 'list'
-if there is one, so write 'cluster group list --all' in scripts."""
+\b
+From three empty machines to a service:
+  cluster create DEMO --hosts node1,node2,node3
+  cluster group create WEB --template application address=192.0.2.50/24 program=/srv/web/run
+  cluster group start WEB
+  cluster status"""
+_EPILOG: Final = """'cluster COMMAND --help' describes a command. The usual verbs of systemctl, kubectl, docker and pcs
+work too, as in 'cluster restart WEB' or 'cluster get nodes'. 'cluster /?' shows the cluster.exe syntax."""
 
 
 class _Root(click.Group):
-    """The top level, which imports a command when it is first used."""
+    """The top level, which imports no command for its help."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(COMMANDS)
+        return list(SUBJECTS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         return top_command(cmd_name)
 
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        for title, subjects in SECTIONS.items():
+            with formatter.section(title):
+                formatter.write_dl([(f"{word:<15}", subject.help) for word, subject in subjects.items()])
 
-ROOT: Final = _Root(
-    "cluster",
-    help="Administer a failover cluster. 'cluster COMMAND --help' describes a command.",
-    epilog=_EPILOG,
-)
+
+class _Subject(click.Group):
+    """The commands with one first word, which the help lists in the order of their declaration."""
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        return list(self.commands)
+
+
+ROOT: Final = _Root("cluster", help=_INTRODUCTION, epilog=_EPILOG)
 
 
 def top_command(word: str) -> click.Command | None:
     """Return the command or the group of commands with that first word."""
-    place = COMMANDS.get(_ALIASES.get(word, word))
-    if place is None:
-        return None
-    module, _, name = place.partition(":")
-    found: click.Command = getattr(importlib.import_module(f"cluster_cli.verbs.commands.{module}"), name)
-    return found
+    subject = aliases.subject_of(word)
+    declared = commands_of(subject)
+    if (subject,) in declared:
+        return Parser(declared[subject,])
+    return _Subject(subject, [*map(Parser, declared.values())], help=SUBJECTS[subject].help) if subject else None
 
 
 class Line(NamedTuple):
@@ -111,12 +91,13 @@ def split(args: Sequence[str]) -> Line:
     start = 0
     while start < len(args) and args[start].partition("=")[0] in _LEADING_OPTIONS:
         start += 1 if "=" in args[start] else 2
-    leading, words = tuple(args[:start]), tuple(args[start:])
+    leading, words = tuple(args[:start]), aliases.expand(args[start:])
+    declared = commands_of(words[0]).get(words[:2]) if words[1:] else None
+    if declared is not None:
+        return Line(leading, words[:2], Parser(declared), words[2:])
     top = top_command(words[0]) if words else None
     if top is None:
         return Line(leading, (), ROOT, words)
-    if isinstance(top, click.Group) and words[1:] and words[1] in top.commands:
-        return Line(leading, words[:2], top.commands[words[1]], words[2:])
     return Line(leading, words[:1], top, words[1:])
 
 
@@ -138,6 +119,8 @@ def recognizes(args: Sequence[str]) -> bool:
     line = split(args)
     if has_slash_option(line, line.rest):
         return False
+    if line.is_complete and line.path in _SHARED:
+        return is_valid(args) or not {*_HELP}.isdisjoint(line.rest)
     if line.is_complete or line.rest == ("-h",) or (not line.path and line.rest == ("help",)):
         return True
     return bool(line.path) and line.path[0] not in OBJECT_KEYWORDS
@@ -151,7 +134,9 @@ def has_slash_option(line: Line, words: Sequence[str], *, partial: bool = False)
     words = [*itertools.takewhile(lambda word: word != "--", words)]
     spec = OBJECT_KEYWORDS.get(line.path[0]) if line.path else None
     if spec is None:
-        return len(line.path) < 2 and any(word.startswith("/") for word in words[:1])
+        return len(line.path) < 2 and any(
+            word.startswith("/") for word in words[: None if line.path and line.path[0] in DERIVED else 1]
+        )
     takes_paths = any(each.type.name == "file" for each in line.command.params if isinstance(each, click.Argument))
     return any(
         (not before and spec.args_max) or (not takes_paths and (partial or spec.option(word[1:].partition(":")[0])))
@@ -164,18 +149,20 @@ def parameters(args: Sequence[str]) -> dict[str, Any]:
     """Return the values of a complete command's arguments and options. Raises ClickException."""
     line = split(args)
     words = [*line.leading, *_with_timeout_option(line.rest)]
-    # click keeps the first help option that it creates for a command, so its names must be those that ``run`` uses.
-    return line.command.make_context(None, words, help_option_names=list(_HELP)).params
+    return line.command.make_context(None, words, help_option_names=[]).params
+
+
+def is_valid(args: Sequence[str]) -> bool:
+    """Return whether a line is a complete command with valid arguments."""
+    try:
+        return split(args).is_complete and parameters(args) is not None
+    except click.ClickException:
+        return False
 
 
 def all_commands() -> Iterator[tuple[tuple[str, ...], click.Command]]:
     """Yield the words and the declaration of every complete command, in the order of the help."""
-    for word in COMMANDS:
-        top = top_command(word)
-        if isinstance(top, click.Group):
-            yield from (((word, verb), command) for verb, command in top.commands.items())
-        elif top is not None:
-            yield (word,), top
+    return ((declared.path, Parser(declared)) for declared in declaration.all_commands())
 
 
 def run(args: Sequence[str]) -> int:
@@ -196,6 +183,9 @@ def run(args: Sequence[str]) -> int:
         if isinstance(problem, click.NoSuchOption) and problem.option_name in ("--yes", "-y"):
             message = f"No such option '{problem.option_name}'. This syntax never asks; a risky change needs --force."
         print_failure(f"{message}{'' if message.endswith(('.', '?', ')')) else '.'} See '{name} --help'.")
+        return ExitCode.USAGE
+    except UsageError as problem:
+        print_failure(f"{problem} See '{name} --help'.")
         return ExitCode.USAGE
     except click.Abort:
         streams.print_error("Interrupted. A change that was already accepted continues.")

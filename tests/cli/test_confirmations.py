@@ -77,7 +77,7 @@ def test_new_forms_are_refused_without_force(running):
     before = running.access.config()
     for line in ("res APP /delete", "node NODE2 /stop", "group WEB /moveto:NODE2", f"/apply:{stopping} /yes"):
         assert run(running, f"{line} /whatif")["impact"]["risky"]
-        with pytest.raises(CommandFailed, match="add --force") as refused:
+        with pytest.raises(CommandFailed, match="add /yes") as refused:
             run(running, line, "refuse")
         assert refused.value.report.code == "needs-force"
     assert before is running.access.config()

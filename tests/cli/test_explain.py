@@ -15,7 +15,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.records import Selection
 from cluster_cli.main import execute
-from cluster_cli.verbs import overview
+from cluster_cli.output import overview
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 

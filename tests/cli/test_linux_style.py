@@ -1,5 +1,6 @@
 """Every Linux-style command, run against the real handlers. The screens ``linux-style`` show their output."""
 
+import contextlib
 import json
 import shlex
 import sys
@@ -7,13 +8,13 @@ import sys
 import click.testing
 import pytest
 
+from clussvc.admin.client import ClusterClient
 from clussvc.admin.server import AdminServer
-from cluster_cli import execution
-from cluster_cli.grammar import syntax
-from cluster_cli.grammar.objects import OBJECTS
+from clussvc.api.requests import plain
+from cluster_cli.commands import SUBJECTS, common
 from cluster_cli.main import main
+from cluster_cli.session import Session
 from cluster_cli.verbs import program
-from cluster_cli.verbs.parameters import Change
 from tests.cli.earlier_release import earlier_release
 from tests.cli.fake_access import FakeAccess
 
@@ -117,6 +118,40 @@ config import-from old.crm --force
 log set --level debug --size 16MiB
 events list --since 2020-01-01 --until 1min30s -n 5
 availability show --since 7d
+log show WEB
+version
+upgrade status
+upgrade finish
+rename DEMO2
+clusters
+console
+session list
+certificate create anna --role operator --directory certificates
+certificate list
+certificate revoke anna
+network priorities
+interface list --node NODE1
+interface set NODE1 LAN Description=uplink
+interface get NODE1 LAN
+interface unset NODE1 LAN Description
+type nodes "Generic Application"
+type set "Generic Application" IsAlivePollInterval=30s
+type get "Generic Application"
+type unset "Generic Application" IsAlivePollInterval
+fence agents
+fence agents fence_ipmilan
+resource clear-failures HELPER
+explain WEB --changes
+simulate node NODE1 down
+monitor --once
+diagnose
+group create MANY GroupType=parallel
+resource create WORKER --group MANY --type "Generic Application" CommandLine=/bin/app
+group start MANY
+group restart MANY
+operation list
+operation show 1
+operation wait 1
 node stop NODE3
 """
 
@@ -125,7 +160,7 @@ NEED_MORE = {
     "node evict N": "node N /evict",
     "node start N": "node N /start",
     "node restart N": "node N /restart",
-    "stop --all --force": "/shutdown",
+    "stop --all --force": "/shutdown /yes",
     "start --all --hosts A,B": "/startup /nodes:A,B",
     "node fence N --force": "node N /fence",
     "node confirm-down N --force": "node N /confirmdown",
@@ -157,14 +192,30 @@ NEED_MORE = {
     "quorum set-witness /mnt/w --force": "/quorum /witness:/mnt/w /force",
     "quorum unset-witness": "/quorum /witness:none",
     "config backup b.zip": "/backup:b.zip",
-    "config restore 7 --prune": "/restore:./7 /prune /yes",
+    "config restore b.zip --prune": "/restore:b.zip /prune /yes",
     "config recover b.zip": "/recover:b.zip",
-    "log show --since 90s --node N": "log /span:2 /node:N",
+    "log show --since 2min --node N": "log /span:2 /node:N",
     "log export d": "log /generate /copy:d",
     "notification test": "/testnotification",
+    "create NEW --address 192.0.2.1 --node N --quorum local": "NEW /create /ipaddr:192.0.2.1 /node:N /minimum",
+    "create NEW --hosts a,b": "NEW /create /nodes:a,b",
+    "join clj1-x --address 192.0.2.1 --port 4000": "/join:clj1-x /ipaddr:192.0.2.1 /port:4000",
+    "node force-cleanup N --force": "node N /forcecleanup",
+    "quorum renew-log": "/quorum /renewlog",
+    "certificate rotate-keys --dry-run": "/rotatekeys /whatif",
+    "session end anna": "/endsession:anna",
+    "type register T --is-alive 1min": "restype T /create /isalive:60000",
+    "type unregister T": "restype T /delete",
+    "type check T /s.py A=1": "restype T /check:/s.py A=1",
+    "outcome 0123456789": "/outcome:0123456789",
+    "validate --hosts a": "validate /nodes:a",
+    "validate-timing --for 1s": "validate-timing /seconds:1",
+    "stress G --for 1s --force": "stress G /seconds:1 /yes",
+    "operation cancel 7": "operation 7 /cancel",
+    "postgresql reinit G N --force": "postgresql G N /reinit /yes",
     "log bundle": "log /support",
 }
-"""Commands that need real machines or files, each with the cluster.exe line whose operation it must run."""
+"""Commands that need real machines or files, each with the cluster.exe line that must do the same."""
 
 
 @pytest.fixture
@@ -190,7 +241,7 @@ def test_every_command_works_and_a_dry_run_changes_nothing(run, access, tmp_path
         if "config set" in typed or "LAST" in typed:
             cursors.append(json.loads(run("events list -o json").stdout)["cursor"])
         line = typed.replace("FIRST", str(cursors[:1])[1:-1]).replace("LAST", str(cursors[-1:])[1:-1])
-        if isinstance(program.split(shlex.split(line)).command, Change):
+        if program.split(shlex.split(line)).command.declared.effect == "change":
             before = access.config()
             preview = run(f"{line} --dry-run")
             assert (0, before) == (preview.exit_code, access.config()), f"{line}: {preview.output}"
@@ -201,20 +252,41 @@ def test_every_command_works_and_a_dry_run_changes_nothing(run, access, tmp_path
 
 
 @pytest.mark.parametrize("line", NEED_MORE)
-def test_command_runs_the_operation_of_the_cluster_exe_line(line, run, monkeypatch):
-    class Reached(Exception):
+def test_both_syntaxes_call_a_command_with_the_same_values(line, run, monkeypatch):
+    """Compare what leaves the process, up to the first change or program."""
+    sent = []
+
+    class Stop(BaseException):
         pass
 
-    def reach(invocation, session):
-        raise Reached(invocation)
+    def stop(*args, **_):
+        sent.append([value for value in args if not isinstance(value, Session)])
+        raise Stop
 
-    monkeypatch.setattr(execution, "run_command", reach)
-    with pytest.raises(Reached) as reached:
-        run(line)
+    def record(client, request, **options):
+        sent.append(plain(request))
+        return send(client, request, **options)
 
-    (invocation,), expected = reached.value.args, syntax.parse(NEED_MORE[line].split())
-    assert (expected.object, expected.args) == (invocation.object, invocation.args)
-    assert set(expected.options) == set(invocation.options)
+    send = ClusterClient.send
+    monkeypatch.setattr(ClusterClient, "send", record)
+    monkeypatch.setattr(Session, "change", stop)
+    monkeypatch.setattr(common, "service_program", stop)
+    monkeypatch.setattr("time.sleep", stop)
+    monkeypatch.setattr("cluster_cli.commands.logs._logs", stop)
+    monkeypatch.setattr("cluster_cli.commands.backups.passphrase_in", stop)
+    monkeypatch.setattr("cluster_cli.commands.whole_cluster._start", lambda hosts: "unreachable")
+    monkeypatch.setattr("cluster_cli.commands.provisioning.survey", stop)
+    monkeypatch.setattr("cluster_cli.survey.survey", stop)
+    outcomes = []
+    for typed in (line, NEED_MORE[line]):
+        with contextlib.suppress(Stop):
+            answer = json.loads(run(f"--output json {typed}").stdout)
+            sent.append(answer["error"]["code"] if "error" in answer else answer)
+        outcomes.append([*sent])
+        sent.clear()
+
+    assert outcomes[0] == outcomes[1]
+    assert outcomes[0] not in (["bad-syntax"], ["bad-argument"])
 
 
 def test_a_misspelt_common_property_does_not_become_a_private_one(run):
@@ -264,19 +336,72 @@ def test_a_database_command_refuses_a_group_of_another_kind(line, run, access):
 
 
 def test_no_command_is_left_untested():
-    tested = {program.split(shlex.split(line)).command for line in [*TOUR.splitlines(), *NEED_MORE]}
-    tested |= {program.split(["postgresql", *line.split()]).command for line in OF_DATABASES}
+    lines = [*TOUR.splitlines(), *NEED_MORE, *(f"postgresql {line}" for line in OF_DATABASES)]
+    tested = {program.split(shlex.split(line)).path for line in lines}
 
-    assert [] == [path for path, command in program.all_commands() if command not in tested]
+    assert [] == [path for path, _ in program.all_commands() if path not in tested]
 
 
-def test_the_help_names_the_other_objects_and_cuts_no_summary(run):
-    others = [name for name in OBJECTS if name not in program.COMMANDS and program.top_command(name) is None]
-    shown = run("--help").stdout
+def test_the_help_starts_with_what_a_new_user_needs_and_cuts_no_summary(run):
+    listed = [line.split()[0] for line in run("--help").stdout.partition("Getting started:")[2].splitlines() if line]
 
-    assert ["netinterface", "validate-timing"] == [name for name in others if name not in shown]
-    for line in ("--help", *(f"{word} --help" for word in program.COMMANDS)):
-        assert "...\n" not in run(line).stdout.partition("Commands:")[2], line
+    assert ["create", "join", "status"] == listed[:3]
+    assert set(SUBJECTS) <= set(listed)
+    for word in SUBJECTS:
+        assert "...\n" not in run(f"{word} --help").stdout.partition("Commands:")[2], word
+
+
+GUESSES = {
+    "group list": "group list --all",
+    "group ls": "group list --all",
+    "get groups": "group list --all",
+    "get group WEB": "group list WEB",
+    "group status": "group list --all",
+    "resource list --group WEB": "resource list --all --group WEB",
+    "ps": "resource list --all",
+    "node list": "node list --all",
+    "node status": "node list --all",
+    "network list": "network list --all",
+    "fence list": "fence list --all",
+    "stonith status": "fence list --all",
+    "type list": "type list --all",
+    "describe node NODE2": "node show NODE2",
+    "inspect WEB": "group show WEB",
+    "config show": "config export",
+    "resource config APP": "resource get APP",
+    "resource update APP Description=x --dry-run": "resource set APP Description=x --dry-run",
+    "resource cleanup APP --dry-run": "group clear-failures WEB --dry-run",
+    "resource logs APP": "log show APP",
+    "logs WEB": "log show WEB",
+    "start WEB --dry-run": "group start WEB --dry-run",
+    "delete group WEB --dry-run": "group delete WEB --dry-run",
+    "apply -f cluster.yaml": "config apply cluster.yaml",
+    "node cordon NODE2 --dry-run": "node pause NODE2 --dry-run",
+    "node standby NODE2 --dry-run": "node drain NODE2 --dry-run",
+    "drain NODE2 --dry-run": "node drain NODE2 --dry-run",
+}
+
+
+def test_the_verbs_of_other_tools_work_in_scripts(run):
+    run("group create WEB")
+    run("resource create APP --group WEB --type 'Generic Application' CommandLine=/bin/app")
+    run("config export cluster.yaml")
+
+    for guess, meant in GUESSES.items():
+        guessed, expected = run(guess), run(meant)
+        assert (0, expected.stdout) == (guessed.exit_code, guessed.stdout), f"{guess}: {guessed.output}"
+    assert run("group list --output json").stdout == run("group list --all -o json").stdout
+
+
+def test_an_object_with_the_name_of_a_command_keeps_its_line(run):
+    run("group create list")
+
+    assert run("group list").stdout.startswith("Listing status for resource group 'list'")
+
+
+@pytest.mark.parametrize("name", ["/node.yaml", "x is not a text.yaml", "cluster group A /online"])
+def test_the_name_of_a_file_is_not_rewritten(run, name):
+    assert f"Error: {name} cannot be read" in run(f"config apply '{name}'").stderr
 
 
 def test_a_secret_is_read_from_standard_input_and_never_shown(run):

@@ -174,7 +174,7 @@ def test_nlb_from_another_machine(tmp_path: Path) -> None:
         ("status", ("cluster_cli.verbs.commands.groups", "cluster_cli.verbs.properties")),
         (
             "group list --all",
-            ("cluster_cli.verbs.commands.resources", "cluster_cli.verbs.overview", "difflib", "locale"),
+            ("cluster_cli.verbs.commands.resources", "cluster_cli.output.overview", "difflib", "locale"),
         ),
     ],
 )

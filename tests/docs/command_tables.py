@@ -10,7 +10,7 @@ from pathlib import Path
 
 import click
 
-from cluster_cli.verbs import errors, parameters, program
+from cluster_cli.verbs import errors, parser, program
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/commands.md"
 GENERATED = re.compile(r"(?<=<!-- generated: )([a-z ]+) -->\n.*?(?=<!-- end -->)", re.DOTALL)
@@ -48,11 +48,9 @@ def argument_text(argument: click.Argument) -> str:
 
 def command_rows(path: Sequence[str], command: click.Command) -> list[tuple[str, str, str]]:
     """Return the row of a command, and one row for each of its own options."""
-    if path[-1] != command.name:
-        return [(f"`{' '.join(path)}`", "", f"The same as `{' '.join((*path[:-1], command.name))}`.")]
     arguments = [argument_text(each) for each in command.params if isinstance(each, click.Argument)]
-    own = [each for each in command.params if isinstance(each, click.Option) and each not in command.common]
-    help_ = as_markdown(command.help) + " It has no `--dry-run`." * isinstance(command, parameters.LocalChange)
+    own = [each for each in command.params[: len(command.declared.parameters)] if isinstance(each, click.Option)]
+    help_ = as_markdown(command.help) + " It has no `--dry-run`." * (command.declared.effect == "local")
     return [(f"`{' '.join((*path, *arguments))}`", "", help_), *(("", *option_row(each)) for each in own)]
 
 
@@ -67,7 +65,7 @@ def commands() -> str:
 
 
 def common_options() -> str:
-    rows = [(*option_row(each), each in parameters.Query.common) for each in parameters.Change.common]
+    rows = [(*option_row(parser._parameter(each)), each in parser.COMMON["query"]) for each in parser.COMMON["change"]]
     shown = [(typed, "all" if everywhere else "changes", help_) for typed, help_, everywhere in rows]
     return table(("Option", "Commands", "Effect"), shown)
 

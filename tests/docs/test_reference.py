@@ -16,7 +16,6 @@ from clussvc.model.user_input.known_settings import SETTINGS
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.main import exit_code
 from cluster_cli.nlb.syntax import COMMANDS as NLB_COMMANDS
-from cluster_cli.verbs import program
 from tests.docs import command_tables, type_tables
 from tests.docs.pages import DOCS, PAGES, ROOT, code_spans, page_id, prose, table_rows, tables
 
@@ -119,10 +118,6 @@ def test_resource_type_page_is_up_to_date() -> None:
 
 def test_command_page_is_up_to_date() -> None:
     assert command_tables.page() == command_tables.PAGE.read_text(), "run python -m tests.docs.command_tables"
-
-
-def test_manual_names_every_linux_style_command() -> None:
-    assert set(program.COMMANDS) == {word for row in table_rows(MANUAL, "command") for word in code_spans(row[0])}
 
 
 def test_list_defaults_are_shown_as_they_are_typed() -> None:

@@ -17,7 +17,6 @@ from cluster_cli.grammar.objects.cluster import CLUSTER
 from cluster_cli.nlb import syntax as nlb_syntax
 from cluster_cli.routing import grammar_words, is_linux_style
 from cluster_cli.verbs import program
-from cluster_cli.verbs.parameters import Change, LocalChange
 from tests.cli.command_lines import random_lines
 from tests.releases.parse_lines import meaning
 from tests.releases.released import RELEASES, released
@@ -153,7 +152,8 @@ def linux_style_parameters(line):
 
 def is_change(line):
     """Return whether the line is a Linux-style change with all that it needs."""
-    values = linux_style_parameters(line) if isinstance(program.split(line).command, Change | LocalChange) else None
+    found = program.split(line)
+    values = linux_style_parameters(line) if found.is_complete and found.command.declared.effect != "query" else None
     return values is not None and bool(values.get("all_", True) or values.get("group"))
 
 

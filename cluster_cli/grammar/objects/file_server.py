@@ -2,21 +2,57 @@
 
 from __future__ import annotations
 
-from cluster_cli.grammar.common_options import HELP, REASON, WHAT_IF, status
+from cluster_cli import commands
+from cluster_cli.grammar.common_options import HELP, REASON, WHAT_IF, by_declaration, status
 from cluster_cli.grammar.spec import ObjectSpec, action, modifier
 
 FILE_SERVER = ObjectSpec(
     name="fileserver",
     help="File Servers in Active Directory. NAME is the File Server resource, or its group.",
     options=(
-        status("List the servers and their domains (the default). With NAME: test its membership."),
-        action("join", "", "Join the server to a domain, and restart it if it runs.", needs_name=True),
-        action("leave", "", "Remove the server from its domain, and restart it if it runs.", needs_name=True),
-        action("changepassword", "", "Change the machine password now.", needs_name=True),
-        action("id", ":ACCOUNT", "Show the Unix ID of a domain user or group.", needs_name=True)._replace(
-            read_only=True
+        status("List the servers and their domains (the default). With NAME: test its membership.").runs(
+            lambda session, line: (
+                commands.file_server.status(session, line.name) if line.name else commands.file_server.list_(session)
+            )
         ),
-        action("chown", ":ACCOUNT", "Give the directory of /directory to a domain user or group.", needs_name=True),
+        action(
+            "join",
+            "",
+            "Join the server to a domain, and restart it if it runs.",
+            needs_name=True,
+            run=by_declaration("file-server", "join"),
+        ),
+        action(
+            "leave",
+            "",
+            "Remove the server from its domain, and restart it if it runs.",
+            needs_name=True,
+            run=by_declaration("file-server", "leave"),
+        ),
+        action(
+            "changepassword",
+            "",
+            "Change the machine password now.",
+            needs_name=True,
+            run=lambda session, line: commands.file_server.change_password(session, line.subject),
+        ),
+        action(
+            "id",
+            ":ACCOUNT",
+            "Show the Unix ID of a domain user or group.",
+            needs_name=True,
+            run=lambda session, line: commands.file_server.id_(session, line.subject, line.value),
+            read_only=True,
+        ),
+        action(
+            "chown",
+            ":ACCOUNT",
+            "Give the directory of /directory to a domain user or group.",
+            needs_name=True,
+            run=lambda session, line: commands.file_server.chown(
+                session, line.subject, line.value, line.required("directory"), line.argument("mode"), line.has("create")
+            ),
+        ),
         modifier("domain", ":DOMAIN", "With /join: the DNS name of the domain.").of("join"),
         modifier("user", ":USER", "A domain account that may add and delete computers.").of("join", "leave"),
         modifier("passwordfile", ":FILE", "Its password. The default is a prompt, or standard input.").of(

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from cluster_cli import commands
 from cluster_cli.grammar.common_options import HELP, REASON, WHAT_IF
-from cluster_cli.grammar.spec import ObjectSpec, OptionSpec, modifier
+from cluster_cli.grammar.spec import ObjectSpec, modifier
+
+_VALUES = ("node", "group", "address", "disk", "mount")
 
 IMPORT = ObjectSpec(
     name="import",
@@ -11,11 +14,12 @@ IMPORT = ObjectSpec(
     args_max=100,
     default="list",
     help="Import a configuration of Pacemaker (CIB XML, crm or pcs), keepalived, Samba or NFS.",
+    run=lambda session, line: commands.importing.run(
+        session, line.args, {name: line.argument(name) for name in _VALUES}, confirmed=line.has("yes")
+    ),
     options=(
-        OptionSpec(
-            name="list", modifier=True, help="Show what would be created and what is not translated (the default)."
-        ).of("list"),
-        OptionSpec(name="yes", modifier=True, help="Create the groups offline, and fence devices disabled.").of("list"),
+        modifier("list", "", "Show what would be created and what is not translated (the default).").of("list"),
+        modifier("yes", "", "Create the groups offline, and fence devices disabled.").of("list"),
         modifier("node", ":NODE", "For a keepalived.conf: the node of each file, separated by commas.").of("list"),
         modifier("group", ":GROUP", "For smb.conf and exports: the new or existing group; by default FILES.").of(
             "list"

@@ -2,25 +2,52 @@
 
 from __future__ import annotations
 
+from cluster_cli import commands
+from cluster_cli.commands import kinds
 from cluster_cli.grammar.common_options import HELP, REASON
-from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec, modifier
+from cluster_cli.grammar.spec import Invocation, ObjectSpec, action, modifier
+from cluster_cli.render import Screen
+from cluster_cli.session import Session
+
+
+def _log(session: Session, line: Invocation) -> Screen:
+    logs = commands.logs
+    if any(map(line.has, ("level", "size", "trace"))):
+        level = line.parsed("level", kinds.Number("level", 0, 5))
+        trace = [line.argument("trace") or ""] if line.has("trace") else []
+        return logs.set_(session, None if level is None else str(level), line.parsed("size", logs.SIZE), trace)
+    minutes = line.parsed("span", kinds.Amount("duration", "min", 0))
+    selection = None if minutes is None else 60 * minutes, line.argument("node"), line.has("localtime")
+    if line.has("generate"):
+        return logs.export(session, line.argument("copy") or ".", *selection)
+    return logs.bundle(session, line.value, *selection) if line.has("support") else logs.show(session, None, *selection)
+
+
+def _events(session: Session, line: Invocation) -> Screen:
+    since_ms, until_ms = line.parsed("since", kinds.TIME), line.parsed("until", kinds.TIME)
+    if line.has("availability"):
+        return commands.availability.show(session, line.argument("object"), since_ms, until_ms, line.has("csv"))
+    limit, after = line.parsed("limit", commands.events.LIMIT), line.parsed("after", commands.events.CURSOR)
+    filters = {"object": line.argument("object"), "who": line.argument("by"), "kind": line.argument("kind")}
+    return commands.events.list_(
+        session, limit, after, line.has("follow"), line.has("csv"), since_ms=since_ms, until_ms=until_ms, **filters
+    )
+
 
 LOG = ObjectSpec(
     name="log",
+    run=_log,
     args_usage="",
     args_max=0,
     default="list",
     help="The service logs of all nodes, merged by time.",
     options=(
-        OptionSpec(name="list", help="Show the last ten minutes (the default).", read_only=True),
-        OptionSpec(
-            name="generate", aliases=("gen", "g"), help="Write one file per node, and a merged one.", read_only=True
-        ),
-        OptionSpec(
-            name="support",
-            argument=Argument.OPTIONAL,
-            argument_help="[:FILE]",
-            help="Write a support bundle with logs, events, configuration and findings, without secrets.",
+        action("list", "", "Show the last ten minutes (the default).", read_only=True),
+        action("generate", "", "Write one file per node, and a merged one.", "gen", "g", read_only=True),
+        action(
+            "support",
+            "[:FILE]",
+            "Write a support bundle with logs, events, configuration and findings, without secrets.",
             read_only=True,
         ),
         modifier("copy", "[:DIRECTORY]", "With /gen: the output directory; the current one by default.").of(
@@ -45,78 +72,44 @@ LOG = ObjectSpec(
 
 MONITOR = ObjectSpec(
     name="monitor",
+    run=lambda session, line: commands.insight.monitor(session, line.has("once")),
     args_usage="",
     args_max=0,
     default="monitor",
     help="A live view of group owners and events in the terminal.",
     options=(
-        OptionSpec(name="once", modifier=True, help="Print the view once, as without a terminal.").of("monitor"),
+        modifier("once", "", "Print the view once, as without a terminal.").of("monitor"),
         HELP,
     ),
 )
 
 EVENTS = ObjectSpec(
     name="events",
+    run=_events,
     args_usage="",
     args_max=0,
     default="list",
     help="The event history (audit trail).",
     options=(
-        OptionSpec(name="list", modifier=True, help="Show the newest events (the default).").of("list"),
+        modifier("list", "", "Show the newest events (the default).").of("list"),
         modifier("availability", "", "Show each group's uptime and downtime; by default in the last 30 days.").of(
             "list", excludes=("after", "limit", "by", "kind", "follow")
         ),
-        OptionSpec(
-            name="after",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":CURSOR",
-            help="Only events after this cursor.",
+        modifier("after", ":CURSOR", "Only events after this cursor.").of("list"),
+        modifier("limit", ":COUNT", "The maximum number of events; 50 by default.").of("list"),
+        modifier(
+            "since", ":TIME", "Only events since this time: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago."
         ).of("list"),
-        OptionSpec(
-            name="limit",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":COUNT",
-            help="The maximum number of events; 50 by default.",
-        ).of("list"),
-        OptionSpec(
-            name="since",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":TIME",
-            help="Only events since this time: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago.",
-        ).of("list"),
-        OptionSpec(
-            name="until",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":TIME",
-            help="Only events up to this time.",
-        ).of("list"),
-        OptionSpec(
-            name="object",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":NAME",
-            help="Only events about this object; for a group, also those of its resources.",
-        ).of("list"),
-        OptionSpec(
-            name="by",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":PERSON",
-            help="Only changes made by this administrator.",
-        ).of("list"),
-        OptionSpec(
-            name="kind",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":KIND",
-            help="Only events of this kind (group) or name (group.moved); --output json shows both.",
+        modifier("until", ":TIME", "Only events up to this time.").of("list"),
+        modifier("object", ":NAME", "Only events about this object; for a group, also those of its resources.").of(
+            "list"
+        ),
+        modifier("by", ":PERSON", "Only changes made by this administrator.").of("list"),
+        modifier(
+            "kind", ":KIND", "Only events of this kind (group) or name (group.moved); --output json shows both."
         ).of("list"),
         modifier("csv", "", "Print CSV for a spreadsheet.").of("list", excludes=("follow",), harmless=True),
-        OptionSpec(name="follow", modifier=True, help="Keep printing new events until interrupted.").of("list"),
+        modifier("follow", "", "Keep printing new events until interrupted.").of("list"),
         HELP,
     ),
 )

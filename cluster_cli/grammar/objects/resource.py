@@ -2,8 +2,54 @@
 
 from __future__ import annotations
 
-from cluster_cli.grammar.common_options import COMMON, LISTINGS, ON_NODE, RENAME, WAIT, secret_options, status
-from cluster_cli.grammar.spec import ANY_ACTION, Argument, ObjectSpec, OptionSpec, action, windows_only
+from cluster_cli import commands
+from cluster_cli.grammar.common_options import (
+    COMMON,
+    LISTINGS,
+    ON_NODE,
+    RENAME,
+    WAIT,
+    secret_options,
+    status,
+    values_of,
+)
+from cluster_cli.grammar.spec import (
+    ANY_ACTION,
+    Invocation,
+    ObjectSpec,
+    OptionSpec,
+    action,
+    modifier,
+    windows_only,
+)
+from cluster_cli.lists import split_list
+from cluster_cli.render import Screen
+from cluster_cli.session import Session, UsageError
+
+
+def _status(session: Session, line: Invocation) -> Screen:
+    rows = commands.resource.selected(session, line.name, *map(line.argument, ("group", "type", "node")))
+    return commands.resource.status(session, line.name, line.argument("node"), rows)
+
+
+def _create(session: Session, line: Invocation) -> Screen:
+    group, type_ = line.required("group"), line.required("type")
+    return commands.resource.create_with(session, line.subject, group, type_, values_of(line), line.has("separate"))
+
+
+def _maintenance(session: Session, line: Invocation) -> Screen:
+    wanted = line.value.casefold() or "on"
+    if wanted not in ("on", "off"):
+        raise UsageError(f"/maintenance takes 'on' or 'off', not '{line.value}'.")
+    return commands.maintenance.hold(session, "resource", line.name, int(wanted == "on"))
+
+
+def _change_checkpoints(session: Session, line: Invocation) -> Screen:
+    name, encrypted = line.action.name, "crypto" in line.action.name
+    if not name.startswith(("add", "remove")):
+        return commands.resource.checkpoints(session, line.subject, encrypted)
+    change = commands.resource.add_checkpoint if name.startswith("add") else commands.resource.remove_checkpoint
+    return change(session, line.subject, split_list(line.value), encrypted)
 
 
 def _checkpoints(what: str, suffix: str, kind: str) -> tuple[OptionSpec, ...]:
@@ -11,17 +57,8 @@ def _checkpoints(what: str, suffix: str, kind: str) -> tuple[OptionSpec, ...]:
 
     def option(verb: str, shown: str, help_: str) -> OptionSpec:
         aliases = tuple(f"{verb}{kind}{short}" for short in ("chk", "check", "chkpoints"))
-        argument = Argument.REQUIRED if shown else Argument.NONE
         name = f"{verb}{kind}checkpoints"
-        return OptionSpec(
-            name=name,
-            aliases=aliases,
-            argument=argument,
-            needs_name=True,
-            argument_help=shown,
-            help=help_,
-            read_only=not verb,
-        )
+        return action(name, shown, help_, *aliases, needs_name=True, read_only=not verb, run=_change_checkpoints)
 
     return (
         option(
@@ -48,7 +85,7 @@ RESOURCE = ObjectSpec(
     aliases=("res",),
     help="The resources.",
     options=(
-        status("Show the state of the resource or of all resources (the default)."),
+        status("Show the state of the resource or of all resources (the default).").runs(_status),
         ON_NODE.of(
             "status",
             "online",
@@ -59,56 +96,76 @@ RESOURCE = ObjectSpec(
             confirms=_ON_WHOLE_RESOURCE,
             harmless_with=("registerdns",),
         ),
-        OptionSpec(name="create", needs_name=True, help="Create a resource, with /group and /type."),
-        OptionSpec(
-            name="group",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":GROUP",
-            help="With /create: the group it belongs to. Otherwise: only resources of this group.",
+        action("create", "", "Create a resource, with /group and /type.", needs_name=True, run=_create),
+        modifier(
+            "group", ":GROUP", "With /create: the group it belongs to. Otherwise: only resources of this group."
         ).of(*ANY_ACTION),
-        OptionSpec(
-            name="type",
-            argument=Argument.REQUIRED,
-            modifier=True,
-            argument_help=":TYPE",
-            help="With /create: its type. Otherwise: only resources of this type.",
-        ).of(*ANY_ACTION),
-        OptionSpec(name="separate", modifier=True, help="With /create: run it in a separate resource monitor.").of(
-            "create", harmless=True
-        ),
-        OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the resource."),
-        RENAME,
-        OptionSpec(
-            name="moveto",
-            aliases=("move",),
-            argument=Argument.REQUIRED,
+        modifier("type", ":TYPE", "With /create: its type. Otherwise: only resources of this type.").of(*ANY_ACTION),
+        modifier("separate", "", "With /create: run it in a separate resource monitor.").of("create", harmless=True),
+        action(
+            "delete",
+            "",
+            "Delete the resource.",
+            "del",
             needs_name=True,
-            argument_help=":GROUP",
-            help="Move it to another group, with all resources tied to it by dependencies.",
+            run=lambda session, line: commands.resource.delete(session, line.subject),
         ),
-        OptionSpec(name="online", aliases=("on",), needs_name=True, help="Bring it online, after its dependencies."),
-        OptionSpec(name="offline", aliases=("off",), needs_name=True, help="Take it offline, after its dependents."),
-        OptionSpec(name="restart", needs_name=True, help="Stop it and its dependents, and start them again."),
-        OptionSpec(name="fail", needs_name=True, help="Mark it as failed, to test its restart policy."),
-        OptionSpec(
-            name="maintenance",
-            aliases=("maint", "maintenancemode"),
-            argument=Argument.OPTIONAL,
+        RENAME.runs(lambda session, line: commands.resource.rename(session, line.subject, line.value)),
+        action(
+            "moveto",
+            ":GROUP",
+            "Move it to another group, with all resources tied to it by dependencies.",
+            "move",
             needs_name=True,
-            argument_help="[:on|off]",
-            help="Maintenance mode: ignore its failures.",
+            run=lambda session, line: commands.resource.move(session, line.subject, line.value),
         ),
-        OptionSpec(
-            name="forceleader",
-            argument=Argument.REQUIRED,
+        action(
+            "online",
+            "",
+            "Bring it online, after its dependencies.",
+            "on",
             needs_name=True,
-            argument_help=":NODE",
-            help="Promote the replica on that node when none is in sync; commits may be lost.",
+            run=lambda session, line: commands.resource.start(session, line.subject, line.argument("node")),
         ),
-        OptionSpec(
-            name="yes", modifier=True, help="Do not ask for confirmation. With /forceleader: accept the loss of data."
-        ).of(
+        action(
+            "offline",
+            "",
+            "Take it offline, after its dependents.",
+            "off",
+            needs_name=True,
+            run=lambda session, line: commands.resource.stop(session, line.subject, line.argument("node")),
+        ),
+        action(
+            "restart",
+            "",
+            "Stop it and its dependents, and start them again.",
+            needs_name=True,
+            run=lambda session, line: commands.resource.restart(session, line.subject, line.argument("node")),
+        ),
+        action(
+            "fail",
+            "",
+            "Mark it as failed, to test its restart policy.",
+            needs_name=True,
+            run=lambda session, line: commands.resource.fail(session, line.subject, line.argument("node")),
+        ),
+        action(
+            "maintenance",
+            "[:on|off]",
+            "Maintenance mode: ignore its failures.",
+            "maint",
+            "maintenancemode",
+            needs_name=True,
+            run=_maintenance,
+        ),
+        action(
+            "forceleader",
+            ":NODE",
+            "Promote the replica on that node when none is in sync; commits may be lost.",
+            needs_name=True,
+            run=lambda session, line: commands.resource.promote(session, line.subject, line.value),
+        ),
+        modifier("yes", "", "Do not ask for confirmation. With /forceleader: accept the loss of data.").of(
             "forceleader",
             "delete",
             "offline",
@@ -119,44 +176,53 @@ RESOURCE = ObjectSpec(
             "setdependency",
             harmless=True,
         ),
-        OptionSpec(
-            name="listdependencies",
-            aliases=("listdep",),
+        action(
+            "listdependencies",
+            "",
+            "Show its direct dependencies.",
+            "listdep",
             needs_name=True,
-            help="Show its direct dependencies.",
             read_only=True,
+            run=lambda session, line: commands.resource.dependencies(session, line.subject),
         ),
-        OptionSpec(
-            name="adddependency",
-            aliases=("adddep",),
-            argument=Argument.REQUIRED,
+        action(
+            "adddependency",
+            ":RESOURCE",
+            "Make it depend on that resource.",
+            "adddep",
             needs_name=True,
-            argument_help=":RESOURCE",
-            help="Make it depend on that resource.",
+            run=lambda session, line: commands.resource.add_dependency(session, line.subject, line.value),
         ),
-        OptionSpec(
-            name="removedependency",
-            aliases=("removedep",),
-            argument=Argument.REQUIRED,
+        action(
+            "removedependency",
+            ":RESOURCE",
+            "Remove a dependency.",
+            "removedep",
             needs_name=True,
-            argument_help=":RESOURCE",
-            help="Remove a dependency.",
+            run=lambda session, line: commands.resource.remove_dependency(session, line.subject, line.value),
         ),
-        OptionSpec(name="listowners", needs_name=True, help="Show the possible owners.", read_only=True),
-        OptionSpec(
-            name="addowner",
-            argument=Argument.REQUIRED,
+        action(
+            "listowners",
+            "",
+            "Show the possible owners.",
             needs_name=True,
-            argument_help=":NODE",
-            help="Add a possible owner; * stands for all nodes, including future ones.",
+            read_only=True,
+            run=lambda session, line: commands.resource.owners(session, line.subject),
         ),
-        OptionSpec(
-            name="removeowner",
-            aliases=("remowner",),
-            argument=Argument.REQUIRED,
+        action(
+            "addowner",
+            ":NODE",
+            "Add a possible owner; * stands for all nodes, including future ones.",
             needs_name=True,
-            argument_help=":NODE",
-            help="Remove a possible owner.",
+            run=lambda session, line: commands.resource.add_owner(session, line.subject, line.value),
+        ),
+        action(
+            "removeowner",
+            ":NODE",
+            "Remove a possible owner.",
+            "remowner",
+            needs_name=True,
+            run=lambda session, line: commands.resource.remove_owner(session, line.subject, line.value),
         ),
         action(
             "setdependency",
@@ -164,13 +230,27 @@ RESOURCE = ObjectSpec(
             "Replace its dependencies with this expression.",
             "setdep",
             needs_name=True,
-        )._replace(may_be_empty=True),
+            run=lambda session, line: commands.resource.set_dependencies(session, line.subject, line.value),
+            may_be_empty=True,
+        ),
         windows_only(
             "registerdns", "", "A name is published when it comes online or is changed, and daily.", is_action=True
         ),
         *_CHECKPOINTS,
-        action("disable", "", "Stop it and its dependents, and skip them when the group starts.", needs_name=True),
-        action("enable", "", "Allow a disabled resource to start again.", needs_name=True),
+        action(
+            "disable",
+            "",
+            "Stop it and its dependents, and skip them when the group starts.",
+            needs_name=True,
+            run=lambda session, line: commands.resource.disable(session, line.subject),
+        ),
+        action(
+            "enable",
+            "",
+            "Allow a disabled resource to start again.",
+            needs_name=True,
+            run=lambda session, line: commands.resource.enable(session, line.subject),
+        ),
         WAIT.of("online", "offline", "restart", "disable"),
         *secret_options("create"),
         *COMMON,

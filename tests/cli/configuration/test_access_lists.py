@@ -7,7 +7,7 @@ import pytest
 from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.resources.types.shares.nfs import access, ganesha_conf
 from clussvc.resources.types.shares.smb_options.lines import share_lines
-from cluster_cli.verbs.parameters import Setting
+from cluster_cli.commands.kinds import Setting
 from tests.cli.configuration import test_restore
 from tests.cli.importing.file_servers.support import of_type, planned
 
@@ -193,7 +193,7 @@ def test_the_hosts_that_a_server_denies_do_not_open_a_share():
 
 
 def test_the_linux_style_takes_only_an_edit_for_the_format_security():
-    edit, text = (Setting("").convert(word, None, None) for word in ("Security=otto,revoke:security", "A=b:security"))
+    edit, text = (Setting("").convert(word) for word in ("Security=otto,revoke:security", "A=b:security"))
 
     assert (("otto", "revoke"), "security") == (edit.parts, edit.format)
     assert ("b:security", None) == (text.text, text.format)

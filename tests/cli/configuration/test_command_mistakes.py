@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.model.states import NodePhase
 from cluster_cli import impact
-from cluster_cli.commands.lifecycle import whole_cluster
+from cluster_cli.commands import whole_cluster
 from cluster_cli.polling import describe_pending
 from cluster_cli.session import WaitState
 from tests.cli.test_linux_style import access, run

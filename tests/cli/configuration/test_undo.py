@@ -162,7 +162,7 @@ def test_only_events_that_changed_the_configuration_can_be_undone(shop):
     )
     for cursor in (0, paused + 7, 10**17):
         assert "no such event" in shop(f"/undo:{cursor}", status=CONFLICT)
-    assert "is not a number" in shop("/undo:yesterday", status=87)
+    assert "is not an event" in shop("/undo:yesterday", status=87)
 
 
 def test_a_list_of_all_nodes_differs_from_no_list(shop):

@@ -97,7 +97,7 @@ def test_imported_power_feeds_fence_only_once_both_are_enabled(cluster, access):
 
 def test_a_refused_device_leaves_out_all_devices_but_not_the_groups(cluster, access):
     done = cluster("import - /yes", WEB + FEEDS.replace(b"fence_apc", b"fence_none", 1))
-    assert "incomplete" in done.stdout and "b-NODE2-1 /create" in done.stdout
+    assert "incomplete" in done.stdout and "fence create b-NODE2-1" in done.stdout
     assert access.config().group_named("web") and not access.config().fence_devices
 
 

@@ -78,7 +78,7 @@ def test_devices_that_are_left_out_become_commands_without_passwords():
     plan = plan_of(DEVICES)
     leave_devices_out(plan, "no agent")
     assert [] == plan.fence_changes and "hunter2" not in repr([*fencing_lines(plan), plan.data()])
-    assert plan.fence_commands[0].endswith("Action=reboot Timeout=60000 /priv ip=192.0.2.7 passwd=SECRET")
+    assert plan.fence_commands[0].endswith("Action=reboot Timeout=60000 ip=192.0.2.7 passwd=SECRET")
 
 
 def test_two_nodes_with_devices_are_offered_fencing_as_their_tie_breaker():
@@ -86,7 +86,7 @@ def test_two_nodes_with_devices_are_offered_fencing_as_their_tie_breaker():
         return translate(to_cib(f"node NODE1\nnode NODE2\n{text}").xml)
 
     plan = two_nodes(DEVICES + "property priority-fencing-delay=15")
-    assert "cluster /prop FencingTieBreaker=1" == plan.fence_commands[-1]
+    assert "cluster config set FencingTieBreaker=1" == plan.fence_commands[-1]
     assert any("FencingTieDelay=15" in note for note in plan.fence_notes)
     assert [] == plan.untranslated
     assert not any("FencingTieBreaker" in each for each in two_nodes("").fence_commands)

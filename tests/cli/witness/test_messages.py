@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.global_update.apply.quorum.access import report_quorum_access
 from clussvc.global_update.updates import ReportQuorumAccess
-from cluster_cli.commands.cluster import _witness_state
+from cluster_cli.commands.quorum import _witness_state
 from tests.cli.test_linux_style import access, run
 
 __all__ = ["access", "run"]

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from cluster_cli.commands.running import STATUS_KILLED
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import REPOSITORY, Lab, environment
-from cluster_cli.stops import STATUS_KILLED
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
 from tests.waiting import wait_until

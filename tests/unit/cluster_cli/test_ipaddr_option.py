@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster_cli.commands.cluster import _node_arguments
+from cluster_cli.grammar.objects.cluster import _addresses
 from cluster_cli.grammar.syntax import parse
 
 
@@ -21,6 +21,6 @@ from cluster_cli.grammar.syntax import parse
 )
 def test_addresses_are_distinguished_from_masks_and_connection_names(typed: str, meant: list[str]) -> None:
     """cluster.exe takes one address with a mask and a connection. Anything like a second address is passed on."""
-    words = _node_arguments(parse(["DEMO", "/create", f"/ipaddr:{typed}"]))
+    addresses = _addresses(parse(["DEMO", "/create", f"/ipaddr:{typed}"]))
 
-    assert [word for one in meant for word in ("--address", one)] == words
+    assert meant == addresses

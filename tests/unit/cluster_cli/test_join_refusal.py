@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.many import _batch_refusal
-from cluster_cli.commands.file_server.membership import _check_changes
+from cluster_cli.commands.domain_membership import _check_changes
 
 
 def test_a_refused_name_is_reported_without_the_number_of_the_change():

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster_cli.commands.file_server.membership import leave
+from cluster_cli.commands.domain_membership import leave
 
 
 @pytest.mark.parametrize(
@@ -32,6 +32,6 @@ def test_the_names_that_use_the_keytab_are_unpublished(keytab, disk, is_unpublis
         whatif=True, call=lambda *_: {"result": {"joined": True}}, note=lambda _: None, change_many=changes.extend
     )
 
-    leave(SimpleNamespace(has=lambda option: option == "keepaccount"), session, server)
+    leave(session, server, {"keep_account": True})
 
     assert ["Name"] * is_unpublished == [each.argument("name") for each in changes]

@@ -8,24 +8,29 @@ import pytest
 
 from cluster_cli import render
 from cluster_cli.main import exit_code
+from cluster_cli.output import tables
 from cluster_cli.session import CommandFailed, Session, WaitState, wait_limit
 
 
 @pytest.mark.parametrize(
-    ("table", "dashes"),
+    ("kind", "dashes"),
     [
-        (render.NODES, "-------------- ------- ---------------------"),
-        (render.GROUPS, "-------------------- --------------- ------"),
-        (render.RESOURCES, "-------------------- -------------------- --------------- ------"),
+        ("node", "-------------- ------- ---------------------"),
+        ("group", "-------------------- --------------- ------"),
+        ("resource", "-------------------- -------------------- --------------- ------"),
     ],
 )
-def test_column_widths_are_fixed(table: render.Table, dashes: str) -> None:
+def test_column_widths_are_fixed(kind: str, dashes: str) -> None:
     """Scripts parse the cluster.exe tables by column."""
-    assert dashes == table.lines([])[1]
+    assert dashes == tables.of(Session(), kind, []).splitlines()[1]
 
 
 def test_numbers_are_right_aligned_and_long_names_are_not_cut() -> None:
-    lines = render.NODES.lines([("NODE-A", 1, "Up"), ("A-NAME-OF-MANY-LETTERS", 12, "Joining")])
+    rows = [
+        {"name": "NODE-A", "id": 1, "state": "Up"},
+        {"name": "A-NAME-OF-MANY-LETTERS", "id": 12, "state": "Joining"},
+    ]
+    lines = tables.of(Session(), "node", rows).splitlines()
 
     assert "Node           Node ID Status" == lines[0]
     assert "NODE-A               1 Up" == lines[2]

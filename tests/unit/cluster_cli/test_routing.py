@@ -83,15 +83,3 @@ def test_cluster_exe_syntax(line):
 )
 def test_linux_style(line):
     assert routing.is_linux_style(shlex.split(line))
-
-
-def test_every_command_can_be_reached_without_the_separator():
-    """No command is shadowed by the cluster.exe syntax once it has its required arguments, or --all."""
-    for path, command in program.all_commands():
-        line = [*path]
-        for each in command.params:
-            if "--all" in each.opts:
-                line.append("--all")
-            elif each.required:
-                line += [*(name for name in each.opts if name.startswith("--")), "X"]
-        assert routing.is_linux_style(line), line

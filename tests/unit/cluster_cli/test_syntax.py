@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 
 from clussvc.api.arguments import Assigned
 from cluster_cli.grammar.objects import OBJECTS
-from cluster_cli.grammar.spec import Argument
-from cluster_cli.grammar.syntax import FORMATS, Invocation, SyntaxProblem, parse, split_list, usage
+from cluster_cli.grammar.spec import Argument, Invocation
+from cluster_cli.grammar.syntax import FORMATS, SyntaxProblem, parse, usage
+from cluster_cli.lists import split_list
 
 
 def understood(line: str) -> Invocation:
@@ -235,7 +236,7 @@ def test_help_is_recognised_in_every_form(line: str) -> None:
 def test_usage_names_every_option() -> None:
     for name, spec in OBJECTS.items():
         for option in spec.options:
-            text = usage(name, [option.name] if option.windows_only else [])
+            text = usage(spec, [option.name] if option.windows_only else [])
             assert f"/{option.name}" in text
             assert all(f"/{alias}" in text for alias in option.aliases)
             assert option.help, f"{name} /{option.name} has no help"

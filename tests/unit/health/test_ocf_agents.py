@@ -10,7 +10,7 @@ from clussvc.global_update.result import with_resources
 from clussvc.health.assessment import Assessment
 from clussvc.insight.resource_findings import property_findings
 from clussvc.metrics.replication import replication_families
-from cluster_cli.verbs.overview import replication_of
+from cluster_cli.output.overview import replication_of
 from tests.unit.groups.test_promotion import world_of
 from tests.unit.health.samples import MEMBER, healthy, report
 

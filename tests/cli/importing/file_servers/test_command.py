@@ -36,7 +36,7 @@ def test_both_files_become_one_group_that_export_and_apply_keep(run, line, tmp_p
         expected = {name: value for name, value in values_of(each).items() if name in each.private}
         assert expected.items() <= private(run, each.name).items()
     assert "already exists" in "".join(((done := run(line)).stdout, done.stderr)) and done.exit_code
-    assert "--group" in done.stdout + done.stderr
+    assert "group and no address" in done.stdout + done.stderr
 
 
 def test_a_preview_needs_no_cluster_and_no_options(tmp_path):

@@ -8,7 +8,8 @@ import threading
 import pytest
 
 from clussvc.model.user_input.text import width
-from cluster_cli.verbs import overview, terminal
+from cluster_cli.output import overview, terminal
+from cluster_cli.verbs.progress import Progress
 
 
 def health(nodes, groups, replicated, problems, name="G"):
@@ -117,9 +118,9 @@ def test_colour_is_only_for_a_terminal_without_no_color(monkeypatch):
 @pytest.mark.parametrize(("label", "shown"), [("Moving...", "Moving... "), ("Moving" * 12, "")], ids=["short", "long"])
 def test_progress_is_drawn_on_a_terminal_and_erased(monkeypatch, label, shown):
     monkeypatch.setenv("TERM", "xterm")
-    monkeypatch.setattr(terminal, "PROGRESS_AFTER_S", 0)
+    monkeypatch.setattr("cluster_cli.verbs.progress.PROGRESS_AFTER_S", 0)
     stream, drawn = Terminal(), threading.Event()
-    progress = terminal.Progress(stream)
+    progress = Progress(stream)
     progress.detail = lambda: drawn.set() or "WEB is stopping."
 
     progress.start(label)

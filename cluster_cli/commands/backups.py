@@ -1,0 +1,82 @@
+"""Backups of the configuration with all keys and secrets."""
+
+from __future__ import annotations
+
+import base64
+from pathlib import Path
+from typing import Any
+
+from clussvc import api
+from clussvc.linux.files import write_atomically
+from cluster_cli.commands import common
+from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed, Session
+
+
+def passphrase_in(source: str | None, *, confirm: bool = False) -> str | None:
+    """Read the passphrase from a file, or from standard input for -. Without a source there is none."""
+    from clussvc.setup.passphrase import read_passphrase
+
+    return None if source is None else read_passphrase(source, confirm=confirm)
+
+
+def write(session: Session, file: str, source: str | None) -> Screen:
+    """Write a backup atomically to a file that only its owner can read. The passphrase never leaves this process."""
+    passphrase = passphrase_in(source, confirm=True)
+    session.busy("Writing the backup...")
+    path, content, size = Path(file).expanduser(), b"", 1
+    while len(content) < size:
+        reply = session.call(api.upkeep.backup(len(content)))
+        if not reply["piece"]:
+            raise CommandFailed(
+                1726, "The connection was lost during the backup; nothing was written.", "connection-lost"
+            )
+        content, size = content + base64.b64decode(reply["piece"]), reply["size"]
+    if path.exists() and not path.is_file():
+        raise CommandFailed(87, f"{path} is not a file; name one, such as DIRECTORY/cluster.zip.", "bad-argument")
+    text = f"The backup is in {path}. It contains all keys and passwords, so keep it safe."
+    if passphrase is not None:
+        from clussvc.setup.backup import encrypt_backup
+
+        _refuse_overwriting(path, source or "")
+        content = encrypt_backup(content, passphrase)
+        text = f"The encrypted backup is in {path}. Keep the passphrase outside the cluster; a restore needs it."
+    elif path.suffix == ".age":
+        session.note(
+            f"{path} is not encrypted, despite its name; add {session.option('passphrase-file')} to encrypt it."
+        )
+    write_atomically(path, content, mode=0o600)
+    return common.done(text, {"file": str(path), "encrypted": passphrase is not None})
+
+
+def _refuse_overwriting(path: Path, source: str) -> None:
+    if source != "-" and path.resolve() == Path(source).expanduser().resolve():
+        raise CommandFailed(87, f"{path} is the passphrase file; give the backup another name.", "bad-argument")
+
+
+def recover(session: Session, file: str, source: str | None) -> Screen:
+    """Recreate a cluster from a backup on this machine (disaster recovery)."""
+    named = [f"--cluster={session.target}"] if session.target else []
+    if source:
+        named.append(f"--passphrase-file={source}")
+    return common.done("\n".join(common.service_program(["recover", file, *named], quiet=True)))
+
+
+def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
+    """Return the configuration in a backup of this cluster."""
+    from clussvc.admin.document import with_secrets
+    from clussvc.admin.restore.restoring import document_of_backup
+    from clussvc.setup.backup import read_backup
+
+    backup = read_backup(path, passphrase)
+    if passphrase is not None and not backup.encrypted:
+        session.note(f"The passphrase was not used, because {path} is not encrypted.")
+    config = backup.config
+    if config.cluster != session.call(api.cluster.status())["id"]:
+        remedy = "Use 'cluster config recover' on an empty machine, or export the configuration there and apply it here"
+        raise CommandFailed(
+            13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
+        )
+    # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
+    recent = session.call(api.cluster.version()).get("level_max", 0) >= 2
+    return document_of_backup(config) if recent else with_secrets(config)

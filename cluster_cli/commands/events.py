@@ -1,0 +1,119 @@
+"""``cluster events``: the event history."""
+
+from __future__ import annotations
+
+import csv
+import io
+import itertools
+import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.admin.client import POLL_EVENTS_MAX
+from clussvc.model.records import Selection
+from clussvc.model.user_input import units
+from cluster_cli import render
+from cluster_cli.commands.declaration import flag, option, query, together
+from cluster_cli.commands.kinds import (
+    TIME,
+    Number,
+    Word,
+)
+from cluster_cli.render import Screen
+from cluster_cli.session import Session, UsageError
+
+EVENTS_SHOWN: Final = 50
+LIMIT: Final = Number("count", 1, POLL_EVENTS_MAX)
+CURSOR: Final = Number("event")
+COLUMNS: Final = ("event_id", "severity", "name", "object", "node", "who", "reason", "message")
+_LINE: Final = "{:>9}  {:<23}  {:>5}  {:<5}  {}"
+
+PERIOD: Final = together(
+    option(
+        "--since", TIME, "From this time on: 2026-12-31, '2026-12-31 23:59' (UTC), or an age such as 2h.", "since_ms"
+    ),
+    option("--until", TIME, "Up to this time.", "until_ms"),
+)
+CSV: Final = flag("--csv", "Print CSV for a spreadsheet.", "as_csv")
+
+
+@query("events list")
+@PERIOD
+@option("--object", Word("object"), "Only events about this group, resource, node or other object.")
+@option("--by", Word("person"), "Only changes made by this administrator.", "who")
+@option("--kind", Word("kind"), "Only events of this kind (group) or name (group.moved).")
+@option("--limit", LIMIT, "At most this many; 50 by default.", "-n")
+@option("--after", CURSOR, "Only events after this one.")
+@flag("--follow", "Keep printing new events until interrupted.", "-f")
+@CSV
+def list_(
+    session: Session, limit: int | None, after: int | None, follow: bool, as_csv: bool, **filters: str | int | None
+) -> Screen:
+    """List events.
+
+    EVENT is the number that 'config undo' and --after take. ID is the same for all events of a kind, as in Windows.
+    """
+    if as_csv and follow:
+        raise UsageError("--csv cannot be combined with --follow.")
+    only = {name: value for name, value in filters.items() if value}
+    events, cursor = _read(session, limit or EVENTS_SHOWN, after, only)
+    if not events and (only or after is not None):
+        from cluster_cli.event_filters import explain_no_match
+
+        explain_no_match(session, only, follow=follow)
+    if follow:
+        endless = itertools.chain(events, session.client.follow(cursor, only=only))
+        as_json = (json.dumps(event, ensure_ascii=False) for event in endless)
+        for line in as_json if session.json else _lines(session, endless):
+            print(line, flush=True)
+    lines = [*_lines(session, events), *([] if session.linux else ["", f"Cursor: {cursor}"])]
+    return Screen(text=_as_csv(events) if as_csv else "\n".join(lines), data={"events": events, "cursor": cursor})
+
+
+def _read(
+    session: Session, limit: int, after: int | None, only: Mapping[str, Any]
+) -> tuple[Sequence[Mapping[str, Any]], int]:
+    """Return the newest events or those after a cursor, and the next cursor."""
+    limit_option, after_option = session.option("limit"), session.option("after") + ("=" if session.linux else ":")
+    if after is not None:
+        events, cursor = session.client.events(after, limit=limit, only=only)
+        if len(events) == limit and session.client.events(cursor, limit=1, only=only)[0]:
+            session.note(f"The list ends at the limit of {limit}. Continue with {after_option}{cursor}.")
+        return events, cursor
+    requested = min(limit + 1, POLL_EVENTS_MAX)
+    answer = session.call(api.event_stream.newest(requested, only=Selection(**only)))
+    if len(answer["events"]) == requested:
+        remedy = f"Raise {limit_option} (at most {POLL_EVENTS_MAX}), or read from the oldest with {after_option}0."
+        session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
+    return answer["events"][-limit:], answer["cursor"]
+
+
+def _lines(session: Session, events: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+    for position, event in enumerate(events):
+        if session.linux and not position:
+            yield _LINE.format("EVENT", "TIME (UTC)", "ID", "LEVEL", "MESSAGE")
+        yield _numbered_line(event) if session.linux else render.event_line(event)
+
+
+def _numbered_line(event: Mapping[str, Any]) -> str:
+    """Format an event with its number, and the values of common properties with their units."""
+    line = render.printable(event["message"]).replace("\n", " ")
+    for changed in event.get("changes", ()):
+        name, old, new = changed["name"], changed["old"], changed["new"]
+        with_units = f"{name} from {units.in_difference(name, old)} to {units.in_difference(name, new)}"
+        line = line.replace(f"{name} from {old} to {new}", with_units, 1)
+    level = "ERROR" if event["severity"] == "error" else event["severity"][:4].upper()
+    return _LINE.format(event["cursor"], render.utc(event["at_ms"]), event["event_id"] or "-", level, line)
+
+
+def _as_csv(events: Iterable[Mapping[str, Any]]) -> str:
+    """Format events as CSV. A cell that a spreadsheet would take for a formula is escaped."""
+    rows = [
+        ("utc", *COLUMNS),
+        *((render.utc(one["at_ms"]), *(str(one.get(key, "")) for key in COLUMNS)) for one in events),
+    ]
+    with io.StringIO() as text:
+        writer = csv.writer(text, quoting=csv.QUOTE_ALL, lineterminator="\n")
+        writer.writerows(map(render.csv_cell, row) for row in rows)
+        return text.getvalue().rstrip("\n")

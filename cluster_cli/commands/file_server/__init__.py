@@ -1,1 +1,0 @@
-"""``cluster fileserver``: File Servers in Active Directory."""

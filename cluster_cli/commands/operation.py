@@ -1,0 +1,163 @@
+"""``cluster operation``, and how other commands start and follow an operation."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from clussvc import api
+from clussvc.admin.client import CommandRefused
+from clussvc.admin.operations import client
+from clussvc.api.requests import Change, Start
+from clussvc.model.errors import ClusterError
+from cluster_cli import render
+from cluster_cli.commands.declaration import argument, change, option, query
+from cluster_cli.commands.kinds import (
+    SECONDS,
+    Number,
+)
+from cluster_cli.output import tables, terminal
+from cluster_cli.render import Screen
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview, OperationRow
+
+_NUMBER: Final = argument("number", Number("operation", 1))
+
+
+def perform(session: Session, start: Start, finished: Callable[[OperationRow], Screen]) -> Screen:
+    """Preview an operation, have its risks confirmed, and run it. ``finished`` shows one that has succeeded."""
+    if session.whatif or session.on_risk != "proceed":
+        planned = client.preview(session.client, start)
+        if session.whatif:
+            return _preview(session, planned)
+        session.accept_risks(planned["risks"])
+        for warning in planned["warnings"]:
+            session.print_warning(f"Warning: {warning}")
+    session.begin_change()
+    numbers: list[int] = []
+    with _left_running(session, numbers):
+        row = client.perform(
+            session.client,
+            start,
+            reason=session.reason,
+            request_id=session.request,
+            limit_s=session.limit_s(),
+            show=session.progress,
+            started=lambda started: numbers.append(started["number"]),
+        )
+    return _outcome(row, finished)
+
+
+def _preview(session: Session, planned: OperationPreview) -> Screen:
+    for note in (*planned["notes"], *planned["warnings"]):
+        session.note(note)
+    session.change_many([Change(*change) for change in planned["changes"]])
+    lines = [f"The {planned['description']} would have these steps: {', '.join(planned['steps'])}."]
+    text = "\n".join([*lines, *(f"Warning: {risk}" for risk in planned["risks"]), "Nothing was changed."])
+    return Screen(text=text, data={**planned, **planned["details"], "done": text})
+
+
+@contextlib.contextmanager
+def _left_running(session: Session, numbers: Sequence[int]) -> Iterator[None]:
+    """Tell the user how to get back to an operation if the command loses sight of it."""
+    try:
+        yield
+    except (KeyboardInterrupt, ClusterError, CommandRefused):
+        for number in numbers:
+            session.request = ""  # The start is known to have taken effect.
+            session.print_warning(f"\n{_how_to_continue(number)}")
+        raise
+
+
+def _how_to_continue(number: int) -> str:
+    return (
+        f"Operation {number} continues in the cluster. Follow it with 'cluster operation wait {number}', or roll it "
+        f"back with 'cluster operation cancel {number}'."
+    )
+
+
+def _outcome(row: OperationRow, finished: Callable[[OperationRow], Screen]) -> Screen:
+    if not row["ended"]:
+        started = f"The {row['description']} runs as operation {row['number']}."
+        return Screen(text=started, data=row, status=STATUS_PENDING, failure=_how_to_continue(row["number"]))
+    if row["error"] is not None:
+        message = f"{row['error']['message']} {row['left_behind']}".strip()
+        raise CommandFailed(row["error"]["status"], message, row["error"]["code"])
+    return finished(row)
+
+
+@query("operation list")
+def list_(session: Session) -> Screen:
+    """List the running and the latest finished operations."""
+    rows = session.call(api.operation.list())
+    cells = [
+        (
+            row["number"],
+            row["status"],
+            _steps(row),
+            render.utc(row["started_ms"])[:19],
+            row["author"],
+            row["description"],
+        )
+        for row in rows
+    ]
+    lines = terminal.table(("NUMBER", "STATUS", "STEPS", "STARTED (UTC)", "BY", "OPERATION"), cells, session.paint)
+    return Screen(text="\n".join(lines) if rows else "There are no operations.", data=rows)
+
+
+def _steps(row: OperationRow) -> str:
+    return f"{row['steps_done']}/{len(row['steps'])}"
+
+
+@query("operation show")
+@_NUMBER
+def show(session: Session, number: int) -> Screen:
+    """Show an operation with its progress and its outcome."""
+    return _details(session, session.call(api.operation.show(number)))
+
+
+def _details(session: Session, row: OperationRow) -> Screen:
+    facts = [
+        ("Operation", f"{row['number']}: {row['description']}"),
+        ("Status", row["status"]),
+        ("Started", f"{render.utc(row['started_ms'])} UTC by {row['author']}"),
+        ("Reason", row["reason"]),
+        ("Ended", f"{render.utc(row['ended_ms'])} UTC" if row["ended"] else ""),
+        ("Steps", f"{_steps(row)} ({', '.join(row['steps'])})"),
+        ("Locks", [] if row["ended"] else row["locks"]),
+        ("Cancelled by", row["cancelled_by"]),
+        ("Error", row["error"] and row["error"]["message"]),
+        ("Left behind", row["left_behind"]),
+    ]
+    progress = ["", "Progress:", *(f"  {terminal.cell(line)}" for line in row["lines"])] if row["lines"] else []
+    return Screen(text="\n".join([*tables.facts(facts, session.paint), *progress]), data=row)
+
+
+@query("operation wait")
+@_NUMBER
+@option("--timeout", SECONDS, "Wait at most this long.", "timeout_s")
+def wait(session: Session, number: int, timeout_s: int | None) -> Screen:
+    """Show an operation's progress until it ends. The command fails unless it has succeeded."""
+    row = session.call(api.operation.show(number))
+    row = client.follow(session.client, row, limit_s=timeout_s or session.limit_s(), show=session.progress)
+    return _outcome(row, lambda _: Screen(text=f"The {row['description']} has succeeded.", data=row))
+
+
+@change("operation cancel", local=True)
+@_NUMBER
+def cancel(session: Session, number: int) -> Screen:
+    """Roll a running operation back, and wait for that.
+
+    For one that has ended, this dismisses the problem about what it has left behind.
+    """
+    row = session.call(api.operation.show(number))
+    session.change(api.operation.cancel(number))
+    row = session.call(api.operation.wait(number, 1_000, row["version"]))
+    row = client.follow(session.client, row, limit_s=session.limit_s(), show=lambda _: None)
+    if not row["ended"]:
+        return replace(_details(session, row), status=STATUS_PENDING, failure="It is still rolling back.")
+    return _details(session, row)

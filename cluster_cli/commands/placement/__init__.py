@@ -1,1 +1,0 @@
-"""Commands that decide where groups run: dependencies between groups, and rebalancing."""

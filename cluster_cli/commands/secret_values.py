@@ -1,0 +1,121 @@
+"""Secret values: reading them from files or standard input, and marking properties as secret."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from clussvc import api
+from clussvc.api.arguments import Assigned
+from clussvc.api.requests import Change
+from clussvc.model.security.secrets import SECRET_PROPERTIES, looks_secret
+from clussvc.model.settings import PROPERTY_BYTES_MAX
+from cluster_cli.session import CommandFailed, Session, UsageError
+
+MARKS_LEVEL: Final = 2
+
+
+class Values(NamedTuple):
+    """The properties that a command sets, and the names of the private ones to mark as secret."""
+
+    common: Sequence[Assigned] = ()
+    private: Sequence[Assigned] = ()
+    secret: Sequence[str] = ()
+
+
+def read_files(sources: Sequence[str], others: Iterable[str] = ()) -> list[Assigned]:
+    """Read the values of ``NAME=FILE`` words. ``others`` names the properties that already have a value."""
+    pairs = [source.partition("=")[::2] for source in sources]
+    if not all(name and file for name, file in pairs):
+        raise UsageError("Give a secret's file as NAME=FILE, or as NAME=- for standard input.")
+    if sum(file == "-" for _, file in pairs) > 1 and not sys.stdin.isatty():
+        raise UsageError("Only one secret can be read from standard input; give files for the others.")
+    names = [name.casefold() for name in (*others, *(name for name, _ in pairs))]
+    if pairs and len(set(names)) < len(names):
+        raise UsageError("A property that is read from a file cannot have a second value.")
+    texts = {name: read_secret(name, file) for name, file in pairs}
+    return [Assigned(name=name, text=text, parts=tuple(text.splitlines())) for name, text in texts.items()]
+
+
+def read_secret(name: str, source: str) -> str:
+    """Read a value without its final line break. Errors do not quote the source, which may be the secret by mistake."""
+    if source == "-" and sys.stdin.isatty():
+        import getpass
+
+        try:
+            text = getpass.getpass(f"{name}: ")
+        except EOFError:
+            text = ""
+    else:
+        try:
+            with Path(source).expanduser().open("rb") if source != "-" else sys.stdin.buffer as file:
+                content = file.read(PROPERTY_BYTES_MAX + 1)
+            if len(content) > PROPERTY_BYTES_MAX:
+                raise UsageError(
+                    f"The value for {name} is longer than {PROPERTY_BYTES_MAX} bytes; check the file name."
+                )
+            text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
+        except (OSError, RuntimeError) as error:
+            reason = getattr(error, "strerror", "no such home directory")
+            remedy = "Check its path, which is not shown in case you gave the secret instead."
+            raise CommandFailed(2, f"The file for {name} cannot be read: {reason}. {remedy}", "no-file") from None
+        except UnicodeDecodeError:
+            raise UsageError(f"The value for {name} is not UTF-8 text; encode a binary key first, as base64.") from None
+    if not text:
+        raise UsageError(f"The value for {name} is empty; nothing was changed.")
+    return text
+
+
+def for_new_object(session: Session, values: Values, type_name: str = "") -> Values:
+    """Return the values with the marks among the common properties."""
+    if not values.secret or not can_mark(session, values, (), lambda: type_name):
+        return values
+    typed = [one for one in values.common if one.name.casefold() == SECRET_PROPERTIES.casefold()]
+    marks = marks_assignment([*(name for one in typed for name in one.parts), *values.secret])
+    return values._replace(common=[*(one for one in values.common if one not in typed), marks])
+
+
+def can_mark(session: Session, values: Values, present: Iterable[str], type_name: Callable[[], str]) -> bool:
+    """Return whether the cluster can store the marks. Raises UsageError if a secret would stay visible.
+
+    That happens with a misspelled name. Below functional level 2, a cluster hides only the properties that their
+    resource type declares as secret or that look like secrets.
+    """
+    known = [*(one.name for one in values.private), *present]
+    for name in values.secret:
+        if "=" in name:
+            raise UsageError(f"{session.option('secret')} takes only names; give the value as a property.")
+        if name.casefold() not in map(str.casefold, known):
+            raise UsageError(f"{name} is not set, so it cannot be secret; there are: {', '.join(known) or 'none'}.")
+    if session.level >= MARKS_LEVEL:
+        return True
+    types = session.call(api.resource_type.types(type_name())) if type_name() else []
+    declared = {one["name"].casefold() for info in types for one in info["private"] if one["secret"]}
+    texts = {one.name.casefold(): one.text for one in values.private}
+    for name in values.secret:
+        if name.casefold() not in declared and not looks_secret(name, texts.get(name.casefold(), "")):
+            raise UsageError(
+                f"{name} can only be marked as secret at functional level 2; run 'cluster upgrade finish'."
+            )
+    return False
+
+
+def marks_assignment(names: Iterable[str]) -> Assigned:
+    """Return the assignment of the common property that marks these names as secret, without duplicates."""
+    parts = tuple({name.casefold(): name for name in names}.values())
+    return Assigned(name=SECRET_PROPERTIES, text=",".join(parts), parts=parts)
+
+
+def marked_by_value(changes: Sequence[Change], values: Sequence[str]) -> list[Change]:
+    """Return a template's changes with every property marked as secret that contains one of these values."""
+    marked: list[Change] = []
+    for change in changes:
+        given = change.argument("private") if change.is_a(api.resource.create) else ()
+        holding = (each for each in given if any(value in each.text for value in values))
+        names = [each.name for each in holding if not looks_secret(each.name, each.text)]
+        marked.append(
+            change.replacing("common", [*change.argument("common"), marks_assignment(names)]) if names else change
+        )
+    return marked

@@ -1,0 +1,65 @@
+"""``cluster status``: the health of the cluster on one screen, or that of one group."""
+
+from __future__ import annotations
+
+import sys
+import time
+from dataclasses import replace
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.api.requests import Query, R
+from cluster_cli.commands.declaration import argument, flag, query
+from cluster_cli.commands.kinds import (
+    GROUP,
+)
+from cluster_cli.output import overview, terminal
+from cluster_cli.render import Screen
+from cluster_cli.session import STATUS_UNHEALTHY, CommandFailed, Session
+
+FULL_LINES_MAX: Final = 5_000
+"""How many groups and problems ``--full`` requests."""
+
+
+@query("status")
+@argument("group", GROUP, required=False)
+@flag("--full", "Show everything, instead of what fits one screen.")
+@flag("--check", "Exit with code 3 unless the health is ok.")
+def status(session: Session, group: str | None, full: bool, check: bool) -> Screen:
+    """Show the health of the cluster or of one group.
+
+    The overview has the quorum, the nodes, the groups with their addresses, replication, and the problems with their
+    next steps. The worst come first. On a terminal, it fits one screen.
+    """
+    screen = of_group(session, group) if group else _of_cluster(session, full=full)
+    return replace(screen, status=STATUS_UNHEALTHY) if check and screen.data["health"] != "ok" else screen
+
+
+def _of_cluster(session: Session, *, full: bool) -> Screen:
+    fits_screen = terminal.is_terminal(sys.stdout) and not full and not session.json
+    size = terminal.size(sys.stdout) if fits_screen else None
+    notes = session.client.notes
+    notes_of_connection = len(notes)
+    found = health(session, api.insight.health(FULL_LINES_MAX if size is None else 2 * size[1]))
+    # The answers' notes on lost quorum and maintenance mode repeat problems, and would push the head off the screen.
+    del notes[notes_of_connection:]
+    return Screen(text="\n".join(overview.overview(found, session.paint, size)), data=found)
+
+
+def of_group(session: Session, name: str) -> Screen:
+    """Show one group with its resources and problems."""
+    found = health(session, api.group.health(name))
+    owners = session.call(api.group.owners(name))
+    shown: dict[str, Any] = {**found}
+    if replicas := found.get("replica_group"):
+        shown["replication"] = overview.replication_of(session.call(api.group.health(replicas)))
+    lines = overview.group_details(shown, owners, shown.get("at_ms") or time.time_ns() // 1_000_000, session.paint)
+    return Screen(text="\n".join(lines), data={**found, "preferred_owners": owners})
+
+
+def health(session: Session, request: Query[R]) -> R:
+    """Query the health. Raises CommandFailed if the node's release does not report it."""
+    if session.call(api.cluster.version()).get("level_max", 0) < 2:
+        message = "The answering node runs an earlier release, which does not report health"
+        raise CommandFailed(50, f"{message}; use 'cluster group list' and 'cluster node list'.", "not-supported")
+    return session.client.send(request)

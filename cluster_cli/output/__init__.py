@@ -1,0 +1,1 @@
+"""Tables, colours and overviews, which commands build their output from."""

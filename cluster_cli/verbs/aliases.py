@@ -1,0 +1,97 @@
+"""Other words for commands, mostly those of systemctl, kubectl, docker and pcs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands.declaration import commands_of
+from cluster_cli.grammar.objects import OBJECT_KEYWORDS
+
+_SUBJECTS: Final = {
+    **{f"{word}s": word for word in SUBJECTS if f"{word}s" not in SUBJECTS},
+    **{word: spec.name for word, spec in OBJECT_KEYWORDS.items() if spec.name in SUBJECTS},
+    "resourcetype": "type",
+    "restype": "type",
+    "fileserver": "file-server",
+    "event": "events",
+    "stonith": "fence",
+    "property": "config",
+}
+_VERBS: Final = {
+    "list": "ls",
+    "show": "status describe inspect",
+    "status": "show",
+    "delete": "rm remove",
+    "evict": "rm remove delete",
+    "get": "config",
+    "set": "update",
+    "export": "show view",
+    "start": "online enable",
+    "stop": "offline disable",
+    "move": "relocate",
+    "clear-failures": "cleanup refresh reset-failed",
+    "pause": "cordon",
+    "drain": "standby",
+    "resume": "uncordon unstandby",
+}
+"""The aliases of each verb. They apply to a subject that has the verb, and no command with the alias as its name."""
+
+_FIRST_WORDS: Final = {
+    "ps": "resource list",
+    "list-units": "resource list",
+    "health": "status",
+    "is-active": "status --check",
+    "logs": "log show",
+    "diff": "config apply --dry-run",
+    **{word: f"config {word}" for word in ("apply", "undo", "rollback")},
+    **{word: f"node {word}" for word in ("drain", "cordon", "uncordon", "standby", "unstandby")},
+    **{word: f"group {word}" for word in ("restart", "move", "describe", "inspect", "reset-failed")},
+}
+_VERB_FIRST: Final = ("group", "resource", "node", "network", "fence", "type", "template", "events", "operation")
+"""The subjects that may also follow their verb, as in ``cluster describe node NODE1``."""
+
+
+def expand(words: Sequence[str]) -> tuple[str, ...]:
+    """Return a command line with the command's own words."""
+    first, second = (*words, "", "")[:2]
+    subject = _SUBJECTS.get(second, second)
+    if (
+        subject in _VERB_FIRST
+        and first not in ("explain", "simulate")
+        and _SUBJECTS.get(first, first) not in _VERB_FIRST
+    ):
+        verb = _verb(subject, "list" if first == "get" else first)
+        words = (subject, verb, *words[2:]) if verb else words
+    elif _SUBJECTS.get(first, first) in ("group", "resource") and second == "logs":
+        words = ("log", "show", *words[2:])
+    elif first in ("start", "stop") and second and not second.startswith("-"):
+        words = ("group", *words)
+    elif first in _FIRST_WORDS and not (first == "logs" and _verb("log", second)):
+        words = (*_FIRST_WORDS[first].split(), *words[1:])
+    return _with_own_verb(words) if words else ()
+
+
+def _with_own_verb(words: Sequence[str]) -> tuple[str, ...]:
+    subject, rest = _SUBJECTS.get(words[0], words[0]), words[2:]
+    verb = _verb(subject, words[1]) if words[1:] else ""
+    if not verb:
+        return (words[0] if words[0] in OBJECT_KEYWORDS or subject not in SUBJECTS else subject, *words[1:])
+    if verb == "show" and (not rest or rest[0].startswith("-")) and not {"--", "--help", "-h"} & {*rest}:
+        verb = _verb(subject, "list") or verb  # Without a name, all objects are shown.
+    if (subject, verb) == ("config", "apply"):
+        rest = [word for word in rest if word != "-f"]
+    return (subject, verb, *rest)
+
+
+def subject_of(word: str) -> str:
+    """Return the subject that a first word stands for, or an empty string."""
+    subject = _SUBJECTS.get(word, word)
+    return subject if subject in SUBJECTS else ""
+
+
+def _verb(subject: str, word: str) -> str:
+    """Return the subject's verb that a word stands for, or an empty string."""
+    verbs = [path[1] for path in commands_of(subject) if path[1:]]
+    return word if word in verbs else next((verb for verb in verbs if word in _VERBS.get(verb, "").split()), "")

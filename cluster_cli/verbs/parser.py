@@ -1,0 +1,73 @@
+"""Builds the click command of a declaration, with the options that all commands have."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import click
+
+from cluster_cli.commands import kinds
+from cluster_cli.commands.declaration import Command, Parameter, flag, option
+from cluster_cli.verbs.session import LinuxSession
+
+WAIT_S_MAX: Final = 86_400
+
+_OF_QUERIES: Final = (
+    option("--output", kinds.Choice("text", "json", "yaml"), "The output format.", "-o"),
+    option("--cluster", kinds.Word("name"), "A remote cluster: its name, or HOST:PORT of a node."),
+    option("--socket", kinds.FILE, "The socket of the local cluster service."),
+)
+_OF_LOCAL_CHANGES: Final = (
+    flag("--force", "Make the change even if it is risky."),
+    option("--reason", kinds.Anything("text"), "Record this reason in the event history."),
+    flag("--wait", "Wait until the operation has finished, however long it takes."),
+    option("--timeout", kinds.Amount("duration", "s", 0, WAIT_S_MAX), "Wait at most this long."),
+    flag("--no-wait", "Return as soon as the change is accepted."),
+    *_OF_QUERIES,
+)
+COMMON: Final = {
+    "query": _OF_QUERIES,
+    "local": _OF_LOCAL_CHANGES,
+    "change": (flag("--dry-run", "Show what would change, stop or move; do nothing."), *_OF_LOCAL_CHANGES),
+}
+
+
+class Parser(click.Command):
+    """The click command of a declaration."""
+
+    def __init__(self, declared: Command) -> None:
+        parameters = [*map(_parameter, (*declared.parameters, *COMMON[declared.effect]))]
+        super().__init__(declared.path[-1], params=parameters, help=declared.help)
+        self.declared = declared
+        self.short_help = declared.help.partition("\n")[0]  # click would cut it to one line.
+
+    def invoke(self, ctx: click.Context) -> int:
+        common = {parameter.name: ctx.params[parameter.name] for parameter in COMMON[self.declared.effect]}
+        session = LinuxSession({**common, "output": common["output"] or "text"})
+        return session.finish(lambda: self.declared.call(session, ctx.params))
+
+
+class _Type(click.types.StringParamType):
+    def __init__(self, kind: kinds.Word) -> None:
+        self.name, self.kind = kind.name, kind
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        try:
+            return self.kind.convert(value)
+        except ValueError as error:
+            self.fail(f"{error}.", param, ctx)
+
+
+def _parameter(declared: Parameter) -> click.Parameter:
+    if declared.kind is None:
+        return click.Option([*declared.flags, declared.name], is_flag=True, default=declared.absent, help=declared.help)
+    type_ = click.Choice(declared.kind.choices) if declared.kind.choices else _Type(declared.kind)
+    if declared.flags:
+        names = [*declared.flags, declared.name]
+        return click.Option(names, type=type_, help=declared.help, required=declared.required, multiple=declared.many)
+    is_pair = declared.kind.name == "name=value"
+    shown = (
+        declared.kind.name if declared.kind.choices else "NAME=VALUE" if is_pair else declared.name.upper()
+    ) + "..." * declared.many
+    metavar, count = shown if declared.required else f"[{shown}]", -1 if declared.many else 1
+    return click.Argument([declared.name], type=type_, required=declared.required, nargs=count, metavar=metavar)

@@ -1,0 +1,117 @@
+"""The session of a Linux-style command: its progress line, its output and its exit code."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+from clussvc.admin.client import CommandRefused, connect
+from clussvc.model.errors import ClusterError
+from clussvc.model.reports import Report
+from cluster_cli import execution, render, streams
+from cluster_cli.commands import running
+from cluster_cli.output import terminal
+from cluster_cli.render import Screen
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, UsageError, report_of_error
+from cluster_cli.verbs import errors
+from cluster_cli.verbs.errors import ExitCode
+from cluster_cli.verbs.progress import Progress
+
+DETAIL_TIMEOUT_S: Final = 1.0
+
+
+class LinuxSession(Session):
+    """A session with the common options of the Linux style."""
+
+    def __init__(self, common: Mapping[str, Any]) -> None:
+        self._output, self._no_wait = common["output"], common.get("no_wait")
+        force, timeout_s = bool(common.get("force")), common.get("timeout")
+        if self._no_wait and (common.get("wait") or timeout_s is not None):
+            raise UsageError("--no-wait cannot be combined with --wait or --timeout.")
+        super().__init__(
+            target=common["cluster"],
+            socket_path=common["socket"],
+            linux=True,
+            json=self._output != "text",
+            reason=common.get("reason") or "",
+            whatif=bool(common.get("dry_run")),
+            force=force,
+            confirmed=force,
+            on_risk="proceed" if force else "refuse",
+            waits=bool(self._no_wait or common.get("wait") or timeout_s is not None),
+            timeout_s=0 if self._no_wait else timeout_s,
+            print_progress=self._print_progress,
+        )
+        self._progress = Progress(sys.stderr)
+        self._paint = terminal.painter(sys.stdout)
+
+    def paint(self, text: str, tone: str) -> str:
+        return self._paint(text, tone)
+
+    def busy(self, label: str) -> None:
+        self._progress.start(label)
+
+    def watch(self, operation: str, name: str) -> None:
+        def detail() -> str:
+            try:
+                with connect(
+                    self.target, socket_path=self.socket_path, call_timeout_s=DETAIL_TIMEOUT_S, plain=True
+                ) as client:
+                    return str(client.wait_for(operation, name, limit_s=0)["why"])
+            except (ClusterError, CommandRefused):
+                return ""  # The command's own connection reports such a failure.
+
+        self._progress.detail = detail
+
+    def _print_progress(self, line: str) -> None:
+        """Put the announcement of an action, which ends with dots, into the progress line. Print all else."""
+        if line.rstrip().endswith("..."):
+            self._progress.start(line.strip())
+        else:
+            self._progress.stop()
+            streams.print_progress(line)
+
+    def finish(self, command: Callable[[], Screen]) -> ExitCode:
+        """Run the command, print its output, notes and error, and return the exit code. Raises UsageError."""
+        try:
+            outcome = self._outcome(command)
+            if self.json:
+                data = execution.outcome_data(outcome)
+                print(execution.as_yaml(data) if self._output == "yaml" else render.as_json(data), flush=True)
+            elif isinstance(outcome, Screen) and outcome.text:
+                print(terminal.printable(outcome.text), flush=True)
+            for note in dict.fromkeys(self.notes):
+                streams.print_error(f"Note: {note}")
+            return self._exit_code(outcome)
+        except BrokenPipeError:
+            sys.stdout = None  # The reader (head, less) closed the pipe. That is not a failure.
+            return ExitCode.SUCCESS
+        finally:
+            self.close()
+
+    def _outcome(self, command: Callable[[], Screen]) -> Screen | Report:
+        try:
+            return running.run(self, command)
+        except (CommandRefused, CommandFailed) as refused:
+            if isinstance(refused, UsageError) and not self.json:
+                raise
+            report = refused.report
+        except ClusterError as error:
+            report = report_of_error(error)
+        finally:
+            self._progress.stop()
+        if self.request and report.code in ("outcome-unknown", "connection-lost"):
+            remedy = f"Check the outcome on any node with: cluster outcome {self.request}"
+            return replace(report, code="outcome-unknown", status=1460, message=f"{report.message} {remedy}")
+        return report
+
+    def _exit_code(self, outcome: Screen | Report) -> ExitCode:
+        if isinstance(outcome, Screen):
+            if self._no_wait and outcome.status == STATUS_PENDING:
+                return ExitCode.SUCCESS
+            outcome = Report(code="failed", status=outcome.status, message=outcome.failure)
+        if outcome.message:
+            errors.print_failure(outcome.message)
+        return errors.exit_code(outcome)
