@@ -127,6 +127,7 @@ nav:
       - operations/changing-properties.md
       - operations/configuration-as-code.md
       - operations/remote-administration.md
+      - operations/http-api.md
       - operations/security.md
       - operations/secrets.md
       - operations/backup-and-restore.md

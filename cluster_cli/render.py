@@ -71,6 +71,8 @@ SESSIONS: Final = _table(
     ("Session", 12), ("Name", 16), ("Role", 13), ("Node", 10), ("From", 15), ("By", 11), ("Since", 20)
 )
 RELEASES: Final = _table(("Node", 15), ("Runs", 15), ("Installed", 15))
+ENDPOINTS: Final = _table(("Node", 15), ("URL", 40))
+TOKENS: Final = _table(("Name", 20), ("Role", 13), ("Expires", 20), ("Created by", 16))
 RESOURCE_TEST: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
 
 KIND_HEADERS: Final[Mapping[str, str]] = {

@@ -142,6 +142,7 @@ GUIDES = (
         needs=("openssl",),
         substitutions={"-out me.p12": "-out me.p12 -passout pass:secret"},  # Nobody is there to answer the prompt.
     ),
+    on_quickstart("operations/http-api.md", needs=("curl",)),
     on_quickstart(
         "operations/secrets.md",
         setup=run("NODE1", "echo s3cret-word >db-password", "echo http://10.77.0.14/hook >hook-url"),

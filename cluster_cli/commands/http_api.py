@@ -1,0 +1,70 @@
+"""``cluster api`` and ``cluster token``: the HTTP API and its credentials."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc import api
+from clussvc.api.token import DEFAULT_VALID_S
+from cluster_cli import render
+from cluster_cli.commands import common
+from cluster_cli.commands.declaration import argument, change, option, query
+from cluster_cli.commands.kinds import SECONDS, TEXT, Choice
+from cluster_cli.render import Screen
+from cluster_cli.session import Session
+
+_NAME: Final = argument("name", TEXT)
+
+
+@query("api status")
+def status(session: Session) -> Screen:
+    """Show whether the HTTP API is enabled, and its URL on each node."""
+    state = session.call(api.http_api.status())
+    if not state["enabled"]:
+        return Screen(text="The HTTP API is disabled.", data=state)
+    rows = ((node["node"], node["url"] or f"Not served: {node['problem']}") for node in state["nodes"])
+    return Screen(text="\n".join(render.ENDPOINTS.lines(rows)), data=state)
+
+
+@change("api enable")
+def enable(session: Session) -> Screen:
+    """Serve the HTTP API on every node, on the console's port."""
+    session.change(api.http_api.enable())
+    return common.done("The HTTP API is enabled; 'cluster api status' shows its URLs.")
+
+
+@change("api disable")
+def disable(session: Session) -> Screen:
+    """Stop serving the HTTP API. Tokens are kept."""
+    session.change(api.http_api.disable())
+    return common.done("The HTTP API is disabled.")
+
+
+@query("token list")
+def list_tokens(session: Session) -> Screen:
+    """List the API tokens, without their secrets."""
+    tokens = session.call(api.token.status())
+    rows = []
+    for token in tokens:
+        expiry = "Expired" if token["expired"] else render.utc(token["expires_ms"])
+        rows.append((token["name"], token["role"], expiry, token["created_by"]))
+    return Screen(text="\n".join(render.TOKENS.lines(rows)), data=tokens)
+
+
+@change("token create", local=True)
+@_NAME
+@option("--role", Choice("read-only", "operator", "administrator"), "What it allows; read-only by default.")
+@option("--valid-for", SECONDS, "How long it is valid; 90 days by default.", "valid_s")
+def create_token(session: Session, name: str, role: str | None, valid_s: int | None) -> Screen:
+    """Create a token for the HTTP API, and print it."""
+    created = session.call(api.token.create(name, role or "read-only", valid_s or DEFAULT_VALID_S, session.reason))
+    session.note(f"The token is shown only once. It expires on {render.utc(created['expires_ms'])}.")
+    return Screen(text=created["token"], data=created)
+
+
+@change("token revoke")
+@_NAME
+def revoke_token(session: Session, name: str) -> Screen:
+    """Revoke a token, which also ends its event streams."""
+    session.change(api.token.revoke(name))
+    return common.done("The revocation is in effect.")
