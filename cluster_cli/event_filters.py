@@ -28,7 +28,7 @@ def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool)
     """
     strict = session.on_risk == "refuse"
     try:
-        _check_period(only)
+        _check_period(session, only)
         _check_kind(session, only.get("kind", ""))
         _check_object(session, only.get("object", ""))
     except CommandFailed as mistake:
@@ -44,9 +44,10 @@ def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool)
         session.note(remark)
 
 
-def _check_period(only: Mapping[str, Any]) -> None:
+def _check_period(session: Session, only: Mapping[str, Any]) -> None:
     if only.get("since_ms", 0) > only.get("until_ms", float("inf")):
-        message = "The period ends before it begins; swap the two times. An age such as 2h counts back from now."
+        swap = f"swap {session.option('since')} and {session.option('until')}"
+        message = f"The period ends before it begins; {swap}. An age such as 2h counts back from now."
         raise CommandFailed(87, message, "bad-argument")
 
 

@@ -21,6 +21,7 @@ from clussvc.model.security.secrets import masked_text
 from cluster_cli import commands, render, streams
 from cluster_cli.commands import DERIVED, running
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
+from cluster_cli.grammar.properties import with_files_read
 from cluster_cli.grammar.spec import Invocation
 from cluster_cli.grammar.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.grammar.windows import without_windows_options, without_windows_values
@@ -145,8 +146,6 @@ def with_secrets(invocation: Invocation) -> Invocation:
     """Read the files of /secretfile. That happens once, even if the line names several clusters."""
     if not invocation.has("secret") and not invocation.has("secretfile"):
         return invocation
-    from cluster_cli.grammar.properties import with_files_read
-
     return with_files_read(invocation)
 
 

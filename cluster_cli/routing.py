@@ -102,7 +102,8 @@ def _answer_mistake(words: Sequence[str], report: Report, options: Sequence[str]
     accepted = _is_accepted(words)
     misread = accepted and (report.code == "unknown-cluster" or mistakes.names_missing_object(words, report.code))
     if misread and program.is_valid(words):
-        return run_linux_style([*words, *options])
+        code = run_linux_style([*words, *options])
+        return execution.exit_code(report.status) if code == errors.ExitCode.USAGE else code
     message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
     if not message:
         if as_data or not words or words[0] not in _WITH_ONE_LINE_ERRORS:

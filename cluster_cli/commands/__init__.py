@@ -70,6 +70,8 @@ SECTIONS: Final = {
     "Access": {
         "certificate": Subject("access", "Issue and revoke certificates for remote administration."),
         "session": Subject("access", "List and end the sessions of the web console."),
+        "api": Subject("http_api", "Turn the HTTP API on and off."),
+        "token": Subject("http_api", "Create and revoke the tokens of the HTTP API."),
         "clusters": Subject("cluster", "List the clusters that this account can reach."),
     },
 }
@@ -77,7 +79,7 @@ SECTIONS: Final = {
 
 SUBJECTS: Final = {word: subject for section in SECTIONS.values() for word, subject in section.items()}
 
-DERIVED: Final = ("postgresql", "operation")
+DERIVED: Final = ("postgresql", "operation", "api", "token")
 """The subjects whose cluster.exe form is derived from their declarations."""
 
 if TYPE_CHECKING:

@@ -69,6 +69,8 @@ def show(session: Session, name: str | None, age_s: int | None, node: str | None
     if name:
         keys = _keys_of(session, name)
         lines = [line for line in lines if not keys.isdisjoint(map(str, line.fields.values()))]
+    if not lines:
+        session.note("The service logs have no such lines in that time.")
     data = [{**e.fields, "at_ms": e.at_ms, "logged_by": e.node, "level": e.level, "event": e.event} for e in lines]
     return Screen(text=_format_log(lines, local=local_time).rstrip(), data=data)
 

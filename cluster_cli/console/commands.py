@@ -13,7 +13,7 @@ from cluster_cli import render
 from cluster_cli.commands import configuration, preview
 from cluster_cli.console import allowed, conflicts, quantities
 from cluster_cli.execution import run_command, with_secrets
-from cluster_cli.grammar.common_options import values_of
+from cluster_cli.grammar.properties import values_of
 from cluster_cli.grammar.spec import Invocation
 from cluster_cli.grammar.syntax import parse
 from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, Session

@@ -5,24 +5,12 @@ from __future__ import annotations
 from typing import Final
 
 from cluster_cli import commands
-from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE, Argument, Invocation, OptionSpec, Run, action, modifier
-from cluster_cli.lists import split_list
+from cluster_cli.grammar import properties
+from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE, Argument, Invocation, OptionSpec, action, modifier
 from cluster_cli.render import Screen
 from cluster_cli.session import Session, UsageError, amount_of
 
 LISTINGS: Final = ("properties", "privproperties")
-
-
-def _properties(session: Session, line: Invocation) -> Screen:
-    from cluster_cli.grammar import properties
-
-    return properties.run(session, line)
-
-
-def values_of(line: Invocation) -> commands.secret_values.Values:
-    """Return the assignments of /prop and /priv, and the names of /secret."""
-    common, private = (option.assignments if (option := line.find(name)) else () for name in LISTINGS)
-    return commands.secret_values.Values(common, private, [*filter(None, split_list(line.argument("secret") or ""))])
 
 
 def hold(session: Session, line: Invocation) -> Screen:
@@ -35,17 +23,6 @@ def hold(session: Session, line: Invocation) -> Screen:
     return commands.maintenance.hold(
         session, line.object, line.name, 0 if text == "off" else amount_of("/hold", text, "s")
     )
-
-
-def by_declaration(*path: str) -> Run:
-    """Return the call of a command whose options have the same names in both syntaxes."""
-
-    def run(session: Session, line: Invocation) -> Screen:
-        from cluster_cli.grammar import derived
-
-        return derived.call(path, session, line)
-
-    return run
 
 
 WAIT = OptionSpec(
@@ -67,7 +44,7 @@ _PROPERTIES = OptionSpec(
     argument=Argument.PROPERTIES,
     argument_help=" [NAME=VALUE[,VALUE...][:FORMAT] ...]",
     help="Show or set the common properties; /prop:NAME,... /usedefault resets them.",
-    run=_properties,
+    run=properties.run,
 )
 
 _PRIVATE = OptionSpec(
@@ -76,7 +53,7 @@ _PRIVATE = OptionSpec(
     argument=Argument.PROPERTIES,
     argument_help=" [NAME=VALUE[,VALUE...][:FORMAT] ...]",
     help="Show or set the private properties.",
-    run=_properties,
+    run=properties.run,
 )
 
 _USE_DEFAULT = modifier("usedefault", "", "With /prop or /priv: reset the named properties.").of(

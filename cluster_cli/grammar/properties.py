@@ -7,11 +7,18 @@ from dataclasses import replace
 from clussvc import api
 from clussvc.api.owners import Owner
 from cluster_cli import commands, render
-from cluster_cli.grammar.common_options import values_of
 from cluster_cli.grammar.spec import Invocation, Option
 from cluster_cli.lists import split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import Session, UsageError
+
+
+def values_of(line: Invocation) -> commands.secret_values.Values:
+    """Return the assignments of /prop and /priv, and the names of /secret."""
+    common, private = (
+        option.assignments if (option := line.find(name)) else () for name in ("properties", "privproperties")
+    )
+    return commands.secret_values.Values(common, private, [*filter(None, split_list(line.argument("secret") or ""))])
 
 
 def run(session: Session, line: Invocation) -> Screen:

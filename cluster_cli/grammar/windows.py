@@ -11,8 +11,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Query
-from cluster_cli.grammar.objects import OBJECTS
-from cluster_cli.grammar.spec import Invocation, Option
+from cluster_cli.grammar.spec import Invocation, ObjectSpec, Option
 from cluster_cli.lists import split_list
 
 PROPERTIES: Final = {
@@ -94,7 +93,7 @@ def without_windows_options(invocation: Invocation, note: Callable[[str], None])
     """Return the command without its Windows-only parts; None if nothing is left to do."""
     left = []
     for option in invocation.options:
-        kept = _kept(invocation.object, option, note)
+        kept = _kept(invocation.spec, option, note)
         if kept is not None:
             left.append(kept)
         elif option == invocation.action:
@@ -102,8 +101,8 @@ def without_windows_options(invocation: Invocation, note: Callable[[str], None])
     return replace(invocation, options=tuple(left))
 
 
-def _kept(object_: str, option: Option, note: Callable[[str], None]) -> Option | None:
-    spec = OBJECTS[object_].option(option.name)
+def _kept(grammar: ObjectSpec, option: Option, note: Callable[[str], None]) -> Option | None:
+    spec = grammar.option(option.name)
     if spec is not None and spec.windows_only:
         note(f"/{option.name} has no effect here. {spec.help}")
         return None

@@ -99,6 +99,7 @@ fence delete IPMI
 quorum set-witness witness://w --credential-file credential
 quorum set-witness-credential credential
 quorum show
+quorum unset-witness --force
 maintenance on --node NODE1 --for 2h
 maintenance off --node NODE1
 notification set Mail=ops@example.com
@@ -118,7 +119,6 @@ config import-from old.crm --force
 log set --level debug --size 16MiB
 events list --since 2020-01-01 --until 1min30s -n 5
 availability show --since 7d
-log show WEB
 version
 upgrade status
 upgrade finish
@@ -149,6 +149,12 @@ group create MANY GroupType=parallel
 resource create WORKER --group MANY --type "Generic Application" CommandLine=/bin/app
 group start MANY
 group restart MANY
+api enable
+api status
+token create ci --role operator
+token list
+token revoke ci
+api disable
 operation list
 operation show 1
 operation wait 1
@@ -190,7 +196,7 @@ NEED_MORE = {
     "quorum set disk --path /dev/q --max-log-size 4MiB": "/quorum:disk /path:/dev/q /maxlogsize:4096",
     "quorum set --disk-lease 2s": "/quorum /hold:2000",
     "quorum set-witness /mnt/w --force": "/quorum /witness:/mnt/w /force",
-    "quorum unset-witness": "/quorum /witness:none",
+    "quorum set-witness none": "/quorum /witness:none",
     "config backup b.zip": "/backup:b.zip",
     "config restore b.zip --prune": "/restore:b.zip /prune /yes",
     "config recover b.zip": "/recover:b.zip",
@@ -206,7 +212,7 @@ NEED_MORE = {
     "session end anna": "/endsession:anna",
     "type register T --is-alive 1min": "restype T /create /isalive:60000",
     "type unregister T": "restype T /delete",
-    "type check T /s.py A=1": "restype T /check:/s.py A=1",
+    "type check T /s.py a=1": "restype T /check:/s.py a=1",
     "outcome 0123456789": "/outcome:0123456789",
     "validate --hosts a": "validate /nodes:a",
     "validate-timing --for 1s": "validate-timing /seconds:1",
@@ -480,7 +486,7 @@ def test_a_parallel_group_is_deleted_after_its_instances(run, access):
 def test_followed_events_look_like_listed_ones(run, monkeypatch):
     run("group create WEB FailbackDelay=1min")
     listed = run("events list").stdout
-    monkeypatch.setattr("clussvc.admin.client.ClusterClient.follow", lambda *_, **__: sys.exit(0))
+    monkeypatch.setattr("clussvc.admin.client.ClusterClient.follow", lambda *_, **__: map(sys.exit, [0]))
 
     assert listed == run("events list --follow").stdout
     assert listed.split()[:5] == ["EVENT", "TIME", "(UTC)", "ID", "LEVEL"]

@@ -71,17 +71,17 @@ def _rotate_keys(session: Session, line: Invocation) -> Screen:
 
 
 def _quorum(session: Session, line: Invocation) -> Screen:
-    quorum, path = commands.quorum, line.argument("path") or ""
+    path = line.argument("path") or ""
     size_kb = line.parsed("maxlogsize", _LOG_SIZE) or 0
-    hold_ms = quorum.lease_ms("/hold", line.argument("hold") or "") if line.has("hold") else 0
+    hold_ms = commands.quorum.lease_ms("/hold", line.argument("hold") or "") if line.has("hold") else 0
     witness, credential = line.argument("witness") or "", line.argument("credential") or ""
     if witness or credential:
-        quorum.use_witness(session, witness, credential)
+        commands.quorum.use_witness(session, witness, credential)
     if line.has("renewlog"):
-        quorum.renew_log(session)
+        commands.quorum.renew_log(session)
     if line.value or path or size_kb or hold_ms:
-        quorum.choose(session, line.value, path, size_kb, hold_ms)
-    return quorum.changed(session, witness=bool(witness or credential), storage=bool(line.value or path))
+        commands.quorum.choose(session, line.value, path, size_kb, hold_ms)
+    return commands.quorum.changed(session, witness=bool(witness or credential), storage=bool(line.value or path))
 
 
 def _export(session: Session, line: Invocation) -> Screen:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from cluster_cli import commands
-from cluster_cli.grammar.common_options import COMMON, LISTINGS, secret_options, status, values_of
+from cluster_cli.grammar.common_options import COMMON, LISTINGS, secret_options, status
+from cluster_cli.grammar.properties import values_of
 from cluster_cli.grammar.spec import ObjectSpec, action, modifier
 
 FENCE = ObjectSpec(

@@ -3,8 +3,18 @@
 from __future__ import annotations
 
 from cluster_cli import commands
-from cluster_cli.grammar.common_options import HELP, REASON, WHAT_IF, by_declaration, status
-from cluster_cli.grammar.spec import ObjectSpec, action, modifier
+from cluster_cli.grammar.common_options import HELP, REASON, WHAT_IF, status
+from cluster_cli.grammar.spec import Invocation, ObjectSpec, action, modifier
+from cluster_cli.render import Screen
+from cluster_cli.session import Session
+
+
+def _by_declaration(session: Session, line: Invocation) -> Screen:
+    """Run a command whose options have the same names in both syntaxes."""
+    from cluster_cli.grammar import derived
+
+    return derived.call(("file-server", line.action.name), session, line)
+
 
 FILE_SERVER = ObjectSpec(
     name="fileserver",
@@ -20,14 +30,14 @@ FILE_SERVER = ObjectSpec(
             "",
             "Join the server to a domain, and restart it if it runs.",
             needs_name=True,
-            run=by_declaration("file-server", "join"),
+            run=_by_declaration,
         ),
         action(
             "leave",
             "",
             "Remove the server from its domain, and restart it if it runs.",
             needs_name=True,
-            run=by_declaration("file-server", "leave"),
+            run=_by_declaration,
         ),
         action(
             "changepassword",

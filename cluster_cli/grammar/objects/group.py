@@ -13,8 +13,8 @@ from cluster_cli.grammar.common_options import (
     YES,
     secret_options,
     status,
-    values_of,
 )
+from cluster_cli.grammar.properties import values_of
 from cluster_cli.grammar.spec import Argument, Invocation, ObjectSpec, OptionSpec, action, modifier
 from cluster_cli.lists import split_list
 from cluster_cli.render import Screen

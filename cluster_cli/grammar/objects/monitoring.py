@@ -11,16 +11,21 @@ from cluster_cli.session import Session
 
 
 def _log(session: Session, line: Invocation) -> Screen:
-    logs = commands.logs
     if any(map(line.has, ("level", "size", "trace"))):
         level = line.parsed("level", kinds.Number("level", 0, 5))
         trace = [line.argument("trace") or ""] if line.has("trace") else []
-        return logs.set_(session, None if level is None else str(level), line.parsed("size", logs.SIZE), trace)
+        return commands.logs.set_(
+            session, None if level is None else str(level), line.parsed("size", commands.logs.SIZE), trace
+        )
     minutes = line.parsed("span", kinds.Amount("duration", "min", 0))
     selection = None if minutes is None else 60 * minutes, line.argument("node"), line.has("localtime")
     if line.has("generate"):
-        return logs.export(session, line.argument("copy") or ".", *selection)
-    return logs.bundle(session, line.value, *selection) if line.has("support") else logs.show(session, None, *selection)
+        return commands.logs.export(session, line.argument("copy") or ".", *selection)
+    return (
+        commands.logs.bundle(session, line.value, *selection)
+        if line.has("support")
+        else commands.logs.show(session, None, *selection)
+    )
 
 
 def _events(session: Session, line: Invocation) -> Screen:
