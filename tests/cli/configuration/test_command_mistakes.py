@@ -33,7 +33,7 @@ def test_a_mistyped_command_gets_one_line_with_the_command_meant(web):
         done = web(line)
         assert (code, 1, True) == (done.exit_code, done.output.count("\n"), advice in done.stderr), done.output
     assert "System error 87" in web("group Cluster Group").stderr
-    assert '"code": "group-not-found"' in web("group stop --output json").stdout
+    assert '"code": "group-not-found"' in web("group move --output json").stdout
 
 
 def test_list_shows_the_list_unless_an_object_has_that_name(web):
