@@ -39,6 +39,7 @@ from typing import Any
 import Pyro5
 import Pyro5.errors
 import Pyro5.protocol
+import Pyro5.serializers
 import Pyro5.server
 import Pyro5.socketutil
 
@@ -123,6 +124,7 @@ class AdminServer:
         # These Pyro5 settings are process-wide; this process uses no others.
         Pyro5.config.SERIALIZER = SERIALIZER
         Pyro5.config.MAX_MESSAGE_SIZE = MESSAGE_BYTES_MAX
+        Pyro5.serializers.serializers_by_id[SERIALIZER_ID] = _PlainJson()
         Pyro5.config.ITER_STREAMING = False
         Pyro5.config.DETAILED_TRACEBACK = False
         try:
@@ -390,6 +392,14 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
             del self._header[:size]
             return taken
         return bytes(super().recv(size))
+
+
+class _PlainJson(Pyro5.serializers.JsonSerializer):  # type: ignore[misc]
+    """Decodes calls as plain data. Pyro5 would build an object, even a proxy, from a mapping with a ``__class__``."""
+
+    def loadsCall(self, data: bytes) -> tuple[Any, Any, Any, Any]:
+        call = json.loads(bytes(data))
+        return call["object"], call["method"], call["params"], call["kwargs"]
 
 
 class DaemonInterface:

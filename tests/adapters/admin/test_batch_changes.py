@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.codec import PROPOSAL_BYTES_MAX
 from clussvc.global_update.updates import Batch
@@ -135,3 +135,10 @@ def test_a_refused_batch_leaves_no_notes_for_the_next_one(local: ClusterClient) 
     local.change_many([("Group", "create", "WEB")])
 
     assert [] == local.notes
+
+
+def test_an_argument_is_data_even_if_it_looks_like_a_serialized_object(place: AdminFixture) -> None:
+    with connect(socket_path=place.socket) as client:
+        client.change("Node", "set_attributes", "NODE1", {"__class__": "Pyro5.core.URI"})
+
+    assert {"__class__": "Pyro5.core.URI"} == place.access.config().node_named("NODE1").attributes
