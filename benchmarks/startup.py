@@ -19,7 +19,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -28,7 +28,9 @@ from benchmarks.peers.contender import Contender
 from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.support.machine import machine
 from clussvc.admin.client import connect
+from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment, eventually
+from tests.releases.released import released
 
 RESULTS: Final = Path(__file__).with_name("results")
 READY_TIMEOUT_S: Final = 120.0
@@ -112,6 +114,31 @@ def measure_clussvc(times: int) -> list[dict[str, Any]]:
         return [*found, *time_pair(node, RESOURCE_LISTS, times, "of 1,000")]
 
 
+def measure_beside(commit: str, times: int) -> list[dict[str, Any]]:
+    """Time the commands of this checkout and of a release in turns, each on a cluster of its own."""
+    for package in ("clussvc", "cluster_cli"):
+        compileall.compile_dir(REPOSITORY / package, quiet=1)
+    with ExitStack() as stack:
+        programs = []
+        for source in (released(commit), REPOSITORY):
+            directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True))
+            lab = stack.enter_context(Lab(directory=Path(directory), nodes=3))
+            for node in lab.nodes:
+                node.release = None if source == REPOSITORY else source
+            Cluster(lab).form("lan")
+            with connect(socket_path=str(lab[1].socket)) as cluster:
+                cluster.change("Group", "create", "WEB", "NODE1")
+            settings = (f"PYTHONPATH={source}", f"CLUSSVC_SOCKET={lab[1].socket}")
+            programs.append(("env", *settings, sys.executable, "-P", "-m", "cluster_cli"))
+        results = []
+        for line in (line for pair in PAIRS for line in pair):
+            old, new = time_commands(lab[1], [(*program, *shlex.split(line)) for program in programs], times)
+            results.append(
+                {**new, "program": f"cluster {line}", "ratio": round(new["median_ms"] / old["median_ms"], 2)}
+            )
+    return results
+
+
 def measure_pacemaker(times: int) -> list[dict[str, Any]]:
     """Time those of Pacemaker's status commands that are installed."""
     peers = [words for words in (("crm_mon", "-1"), ("pcs", "status")) if shutil.which(words[0])]
@@ -127,17 +154,19 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="startup", description="Measure the run time of status commands.")
     parser.add_argument("--times", type=int, default=20)
     parser.add_argument("--no-pacemaker", action="store_true", help="measure only clussvc")
+    parser.add_argument("--beside", metavar="COMMIT", help="compare each command with that of this release instead")
     parser.add_argument("--output", type=Path)
     arguments = parser.parse_args()
-    found = measure_clussvc(arguments.times)
-    if not arguments.no_pacemaker:
+    found = measure_beside(arguments.beside, arguments.times) if arguments.beside else measure_clussvc(arguments.times)
+    if not arguments.no_pacemaker and not arguments.beside:
         found += measure_pacemaker(arguments.times)
     print(f"{'program':<56} {'median ms':>10} {'min':>8} {'max':>8} {'cpu ms':>8} {'ratio':>8}")
     for one in found:
         rest = " ".join(f"{one.get(key, ''):>8}" for key in ("min_ms", "max_ms", "cpu_ms", "ratio"))
         print(f"{one['program']:<56} {one['median_ms']:>10} {rest}".rstrip())
     worst = max(one.get("ratio", 0) for one in found)
-    print(f"\nThe Linux-style commands take at most {worst} times as long; the target is {RATIO_MAX}.")
+    what, target = ("The new", 1) if arguments.beside else ("The Linux-style", RATIO_MAX)
+    print(f"\n{what} commands take at most {worst} times as long; the target is {target}.")
     path = arguments.output or RESULTS / f"startup-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "programs": found}, indent=2) + "\n")
