@@ -17,7 +17,6 @@ from clussvc.admin.client import CommandRefused, certificate_folder, connect
 from clussvc.model import messages
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
-from clussvc.model.security.secrets import masked_text
 from cluster_cli import commands, render, streams
 from cluster_cli.commands import DERIVED, running
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
@@ -86,6 +85,8 @@ def execute(
     try:
         invocation = _parsed(args, socket_path)
     except SyntaxProblem as problem:
+        from clussvc.model.security.secrets import masked_text
+
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
         return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
@@ -115,7 +116,8 @@ def execute(
     finally:
         for session in sessions:
             for note in session.notes:
-                streams.print_error(f"Note on {session.target}: {note}" if sessions[1:] else f"Note: {note}")
+                text = messages.render(note, messages.Syntax.CLUSTER_EXE)
+                streams.print_error(f"Note on {session.target}: {text}" if sessions[1:] else f"Note: {text}")
             session.close()
 
 
@@ -178,12 +180,19 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
     except ClusterError as error:
         report = report_of_error(error)
     if session.request and report.code in ("outcome-unknown", "connection-lost"):
-        return replace(
-            report, message=f"{report.message}\nCheck the outcome on any node with: cluster /outcome:{session.request}"
-        )
+        return with_outcome_advice(report, session.request)
     if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_KEYWORDS)):
         return replace(report, message=f"{report.message}\nOr {near}")
     return report
+
+
+def with_outcome_advice(report: Report, request: str) -> Report:
+    """Add the command that looks up a change whose answer was lost."""
+    template, command = (
+        "{problem}\nCheck the outcome on any node with: {command}",
+        messages.Suggestion("outcome", request),
+    )
+    return replace(report, message=messages.Message(template, problem=report.message, command=command, request=request))
 
 
 def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
@@ -256,7 +265,7 @@ def outcome_data(found: render.Screen | Report) -> object:
     if not isinstance(found, Report):
         return found.data
     error = {"code": found.code, "status": found.status, "message": found.message, "severity": found.severity.value}
-    return {"error": {**error, "force_code": found.force_code}}
+    return {"error": {**error, "force_code": found.force_code, "fields": found.fields}}
 
 
 def as_yaml(data: object) -> str:

@@ -79,7 +79,7 @@ def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None
 
 def _fail(report: Report, *, json: bool) -> int:
     if json:
-        error = {"code": report.code, "status": report.status, "message": report.message}
+        error = {"code": report.code, "status": report.status, "message": report.message, "fields": report.fields}
         print(render.as_json({"error": error}))
     else:
         streams.print_error(report.message)

@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.model.reports import Report
-from clussvc.model.security.secrets import masked_text
 from cluster_cli import execution, streams
 from cluster_cli.grammar.syntax import SyntaxProblem, is_option, parse
 
@@ -63,6 +62,7 @@ def run_linux_style(args: Sequence[str]) -> int:
 
     line = program.split(args)
     if line.rest and not line.is_complete:
+        from clussvc.model.security.secrets import masked_text
         from cluster_cli.verbs import mistakes
 
         if message := mistakes.of_missing_verb(line):
@@ -104,6 +104,8 @@ def _answer_mistake(words: Sequence[str], report: Report, options: Sequence[str]
     if misread and program.is_valid(words):
         code = run_linux_style([*words, *options])
         return execution.exit_code(report.status) if code == errors.ExitCode.USAGE else code
+    from clussvc.model.security.secrets import masked_text
+
     message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
     if not message:
         if as_data or not words or words[0] not in _WITH_ONE_LINE_ERRORS:

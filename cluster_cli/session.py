@@ -256,7 +256,7 @@ class Session:
         try:
             self.client.send(change, request_id=self.request, reason=self.reason)
         except CommandRefused as refused:
-            if not self.reason or "unexpected keyword argument 'reason'" not in refused.report.message:
+            if not self.reason or "reason" not in refused.report.fields.get("unexpected_arguments", ()):
                 raise
             self.note("The answering node runs an earlier release, which does not record reasons.")
             self.reason = ""

@@ -70,6 +70,7 @@ PURE_STANDARD_LIBRARY = {
 INTERFACES_MAY_IMPORT = (
     "clussvc.model",
     "clussvc.api",
+    "clussvc.compat.answers",
     "clussvc.admin.client",
     "clussvc.admin.operations.client",
     "clussvc.operations",

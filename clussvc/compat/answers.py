@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Mapping
 from typing import Any, Final
+
+from clussvc.model.maintenance_mode import NOT_IN_MAINTENANCE
 
 _UNEXPECTED: Final = re.compile(r"unexpected keyword argument '(\w+)'")
 _BATCH_UNTIL_0_2: Final = re.compile(
@@ -21,3 +24,14 @@ def released_fields(message: str) -> dict[str, Any]:
     if match := _UNEXPECTED.search(message):
         return {"unexpected_arguments": [match[1]]}
     return {}
+
+
+def says_not_in_maintenance(note: str) -> bool:
+    """Return whether a note of ``Upkeep.hold`` says that there was nothing to end. Notes have no codes."""
+    return note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])
+
+
+def with_values_shown(message: str, change: Mapping[str, Any], shown: Callable[[str, Any], object]) -> str:
+    """Return the sentence of an event with the old and the new value of one change as ``shown`` formats them."""
+    name, old, new = change["name"], change["old"], change["new"]
+    return message.replace(f"{name} from {old} to {new}", f"{name} from {shown(name, old)} to {shown(name, new)}", 1)

@@ -12,10 +12,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum, unique
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from clussvc.model.messages import Flag, Listed, Message, Suggestion, fields_of, message_from_plain, message_to_plain
-from clussvc.model.witness import WitnessTie
+
+if TYPE_CHECKING:
+    from clussvc.model.witness import WitnessTie
 
 
 @unique

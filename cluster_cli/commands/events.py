@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX
+from clussvc.compat import answers
 from clussvc.model.records import Selection
 from clussvc.model.user_input import units
 from cluster_cli import render
@@ -100,9 +101,7 @@ def _numbered_line(event: Mapping[str, Any]) -> str:
     """Format an event with its number, and the values of common properties with their units."""
     line = render.printable(event["message"]).replace("\n", " ")
     for changed in event.get("changes", ()):
-        name, old, new = changed["name"], changed["old"], changed["new"]
-        with_units = f"{name} from {units.in_difference(name, old)} to {units.in_difference(name, new)}"
-        line = line.replace(f"{name} from {old} to {new}", with_units, 1)
+        line = answers.with_values_shown(line, changed, units.in_difference)
     level = "ERROR" if event["severity"] == "error" else event["severity"][:4].upper()
     return _LINE.format(event["cursor"], render.utc(event["at_ms"]), event["event_id"] or "-", level, line)
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 from typing import Final
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.model.messages import Message, Suggestion
+from clussvc.model.suggestions import command
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.output import tables
@@ -84,11 +85,10 @@ def _created_screen(session: Session, name: str, other_groups: Sequence[str]) ->
     groups = session.call(api.group.status(name))
     resources = [row for row in session.call(api.resource.status()) if row["group"].casefold() == name.casefold()]
     findings = session.call(api.insight.validate([name, *other_groups])) if session.has_insight else []
-    start, check = f"cluster group start {shlex.quote(name)}", f"cluster validate {shlex.quote(name)}"
+    advice = "Bring it online with: {start}. Check again with: {check}"
     if any(finding["level"] == "fail" for finding in findings):
-        session.advise(f"Fix the problems above, and check again with: {check}. Then bring it online with: {start}")
-    else:
-        session.advise(f"Bring it online with: {start}. Check again with: {check}")
+        advice = "Fix the problems above, and check again with: {check}. Then bring it online with: {start}"
+    session.advise(Message(advice, start=Suggestion("group start", name), check=command("validate", name)))
     parts = [] if session.linux else [tables.of(session, "group", groups), ""]
     parts += [tables.of(session, "resource", resources), "", *(tables.text(finding["text"]) for finding in findings)]
     return Screen(text="\n".join(parts).rstrip(), data=[{**groups[0], "made": resources, "findings": findings}])

@@ -6,7 +6,6 @@ import bz2
 import contextlib
 import io
 import ipaddress
-import re
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -18,6 +17,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.messages import without_outcome
 from clussvc.model.reports import Report
 from clussvc.model.resources.ocf_agents import NO_VALIDATION, OCF_TYPE
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
@@ -258,7 +258,7 @@ def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Ta
 
 
 def _reason(refused: CommandRefused) -> str:
-    return re.sub(r" (This is change \d+ of .*|Nothing was changed\.)$", "", refused.report.message)
+    return without_outcome(refused.report.fields.get("refusal", refused.report.message))
 
 
 def _read(name: str) -> bytes:

@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.arguments import assigned
-from clussvc.model.maintenance_mode import NOT_IN_MAINTENANCE
+from clussvc.compat import answers
 from cluster_cli import commands
 from cluster_cli.commands import common, moving
 from cluster_cli.commands.declaration import IGNORED, change, flag, option, together
@@ -63,7 +63,7 @@ def hold(session: Session, kind: str, name: str | None, seconds: int) -> Screen:
         session.change(api.resource.set_properties(name or "", [assigned("MaintenanceMode", int(seconds > 0))], []))
         return commands.resource.status(session, name, None)
     session.change(api.upkeep.hold(kind, name or "", seconds))
-    not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
+    not_held = [*filter(answers.says_not_in_maintenance, session.client.notes)]
     session.client.notes.clear()
     # Run any query, because its answer carries the notes on what is in maintenance mode.
     session.call(api.cluster.version())

@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.api.arguments import Assigned
 from clussvc.api.owners import Owner
 from clussvc.api.requests import Change
-from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
+from clussvc.model.security.mask import MASK, SECRET_PROPERTIES
 from clussvc.model.user_input import units
 from cluster_cli import commands
 from cluster_cli.commands import secret_values

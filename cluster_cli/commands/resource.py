@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
@@ -12,6 +11,7 @@ from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.failures import FAILS_ALONE, root_cause
 from cluster_cli import commands, render
@@ -226,8 +226,8 @@ def enable(session: Session, resource: str) -> Screen:
     session.change(api.resource.enable(resource))
     screen = _table(session, resource)
     if not screen.data[0]["persistent"]:
-        start_group = f"cluster group start {shlex.quote(screen.data[0]['group'])}"
-        session.advise(f"It is still offline. Start it with its group: {start_group}")
+        start_group = Suggestion("group start", screen.data[0]["group"])
+        session.advise(Message("It is still offline. Start it with its group: {command}", command=start_group))
     return screen
 
 

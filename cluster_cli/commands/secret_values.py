@@ -10,8 +10,7 @@ from typing import Final, NamedTuple
 from clussvc import api
 from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change
-from clussvc.model.security.secrets import SECRET_PROPERTIES, looks_secret
-from clussvc.model.settings import PROPERTY_BYTES_MAX
+from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 MARKS_LEVEL: Final = 2
@@ -41,6 +40,8 @@ def read_files(sources: Sequence[str], others: Iterable[str] = ()) -> list[Assig
 
 def read_secret(name: str, source: str) -> str:
     """Read a value without its final line break. Errors do not quote the source, which may be the secret by mistake."""
+    from clussvc.model.settings import PROPERTY_BYTES_MAX
+
     if source == "-" and sys.stdin.isatty():
         import getpass
 
@@ -83,6 +84,8 @@ def can_mark(session: Session, values: Values, present: Iterable[str], type_name
     That happens with a misspelled name. Below functional level 2, a cluster hides only the properties that their
     resource type declares as secret or that look like secrets.
     """
+    from clussvc.model.security.secrets import looks_secret
+
     known = [*(one.name for one in values.private), *present]
     for name in values.secret:
         if "=" in name:
@@ -110,6 +113,8 @@ def marks_assignment(names: Iterable[str]) -> Assigned:
 
 def marked_by_value(changes: Sequence[Change], values: Sequence[str]) -> list[Change]:
     """Return a template's changes with every property marked as secret that contains one of these values."""
+    from clussvc.model.security.secrets import looks_secret
+
     marked: list[Change] = []
     for change in changes:
         given = change.argument("private") if change.is_a(api.resource.create) else ()

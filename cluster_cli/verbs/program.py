@@ -8,7 +8,6 @@ from typing import Any, Final, NamedTuple
 
 import click
 
-from clussvc.model.security.secrets import masked_text
 from cluster_cli import streams
 from cluster_cli.commands import DERIVED, SECTIONS, SUBJECTS, declaration
 from cluster_cli.commands.declaration import commands_of
@@ -179,6 +178,8 @@ def run(args: Sequence[str]) -> int:
     try:
         return int(line.command.main(words, name, standalone_mode=False, **settings))
     except click.ClickException as problem:
+        from clussvc.model.security.secrets import masked_text
+
         message = masked_text(problem.format_message().replace("\n\t", " "))  # click lists choices on separate lines.
         if isinstance(problem, click.NoSuchOption) and problem.option_name in ("--yes", "-y"):
             message = f"No such option '{problem.option_name}'. This syntax never asks; a risky change needs --force."

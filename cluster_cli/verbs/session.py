@@ -103,8 +103,7 @@ class LinuxSession(Session):
         finally:
             self._progress.stop()
         if self.request and report.code in ("outcome-unknown", "connection-lost"):
-            remedy = f"Check the outcome on any node with: cluster outcome {self.request}"
-            return replace(report, code="outcome-unknown", status=1460, message=f"{report.message} {remedy}")
+            return replace(execution.with_outcome_advice(report, self.request), code="outcome-unknown", status=1460)
         return report
 
     def _exit_code(self, outcome: Screen | Report) -> ExitCode:

@@ -12,15 +12,13 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from clussvc.model.security.mask import MASK as MASK
+from clussvc.model.security.mask import SECRET_PROPERTIES as SECRET_PROPERTIES
 from clussvc.model.settings import PROPERTY_BYTES_MAX
 
 if TYPE_CHECKING:  # Every command imports this module, and the monitor's messages are slow to import.
     from clussvc.model.monitor_messages import PropertyValue
 
-MASK: Final = "***"
-"""The text shown in place of a secret."""
-SECRET_PROPERTIES: Final = "SecretProperties"  # noqa: S105
-"""The common property that lists the private properties which the user has marked as secret."""
 
 _FENCE_WORDS: Final = ("passw", "secret", "token", "community", "ssh_options")
 _ANYWHERE: Final = re.compile(r"passw|passphrase|secret|token|community|ssh_options")

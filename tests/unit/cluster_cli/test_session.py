@@ -21,8 +21,7 @@ class EarlierNode:
         if request_id is None:
             raise AttributeError(request.method)
         if reason:
-            # This is the wording of the ``inspect`` module.
-            raise CommandRefused(bad_argument("Group.create: got an unexpected keyword argument 'reason'."))
+            raise CommandRefused(bad_argument("Unexpected.", unexpected_arguments=["reason"]))
         self.made.append(request)
 
 
