@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import os
 import re
 import shutil
 import subprocess
@@ -18,6 +19,7 @@ from packaging.utils import canonicalize_name
 ROOT = Path(__file__).resolve().parent.parent
 SOURCE = ("clussvc", "cluster_cli", "resource_scripts")
 MODULES_PER_DIRECTORY_MAX = 22
+UNLINTED_SCRIPTS_MAX = 70
 
 
 def assert_succeeds(*command):
@@ -47,6 +49,37 @@ def test_shellcheck_passes():
     assert_succeeds(
         "shellcheck", "script/lib.sh", "script/kernels.sh", *(ROOT / "packaging/builder").glob("*.sh"), *scripts
     )
+
+
+def lint_javascript(directory, cache):
+    environment = {**os.environ, "DENO_DIR": str(cache), "DENO_NO_UPDATE_CHECK": "1", "NO_COLOR": "1"}
+    command = [sys.executable, "-m", "deno", "lint", "--compact", "--permit-no-files"]
+    return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
+
+
+def test_javascript_passes_the_linter(tmp_path):
+    done = lint_javascript(ROOT, tmp_path)
+
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_bad_new_javascript_file_fails_the_linter(tmp_path):
+    shutil.copy(ROOT / "deno.jsonc", tmp_path)
+    views = tmp_path / "cluster_cli/console/pages/views"
+    views.mkdir(parents=True)
+    (views / "new.js").write_text("export const title = (group) => grop.name;\n")
+
+    done = lint_javascript(tmp_path, tmp_path / "cache")
+
+    assert done.returncode == 1
+    assert "grop is not defined" in done.stderr
+
+
+def test_the_list_of_unlinted_javascript_files_only_shrinks():
+    exempt = re.findall(r'"(cluster_cli/[^"]*)"', (ROOT / "deno.jsonc").read_text())
+
+    assert [name for name in exempt if not (ROOT / name).is_file()] == []
+    assert len(exempt) <= UNLINTED_SCRIPTS_MAX
 
 
 def test_functions_are_shorter_than_60_lines():
