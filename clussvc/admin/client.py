@@ -23,7 +23,6 @@ import re
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, cast, overload
 
@@ -39,6 +38,8 @@ from clussvc.model.reports import Report, outcome_unknown
 from clussvc.model.user_input.text import read_text
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from clussvc.api.results.history import EventRow
     from clussvc.api.results.operations import OperationRow
 
@@ -81,6 +82,8 @@ def default_socket() -> str:
 
 def certificate_folder(cluster: str) -> Path:
     """Return the certificate directory of a cluster: CLUSSVC_CERTS, or ``~/.config/clussvc/NAME``."""
+    from pathlib import Path
+
     given = os.environ.get("CLUSSVC_CERTS")
     if given:
         return Path(given)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Sequence
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from clussvc import api
@@ -40,6 +39,8 @@ def read_files(sources: Sequence[str], others: Iterable[str] = ()) -> list[Assig
 
 def read_secret(name: str, source: str) -> str:
     """Read a value without its final line break. Errors do not quote the source, which may be the secret by mistake."""
+    from pathlib import Path
+
     from clussvc.model.settings import PROPERTY_BYTES_MAX
 
     if source == "-" and sys.stdin.isatty():
