@@ -43,6 +43,11 @@ def dependencies(name: str) -> list[ResourceRow]:
 
 
 @OBJECT.query()
+def dependents(name: str) -> list[ResourceRow]:
+    """Return the resources that depend directly on the resource."""
+
+
+@OBJECT.query()
 def owners(name: str) -> list[str]:
     """Return the possible owners."""
 

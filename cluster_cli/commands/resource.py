@@ -329,6 +329,14 @@ def dependencies(session: Session, name: str) -> Screen:
     return replace(screen, text=f"{screen.text}\n\nDependency expression: {expression}") if expression else screen
 
 
+@query("resource dependents")
+@_NAME
+def dependents(session: Session, resource: str) -> Screen:
+    """List the resources that depend directly on a resource."""
+    title = f"Listing dependents of resource '{resource}':"
+    return tables.screen(session, "resource", session.call(api.resource.dependents(resource)), title)
+
+
 @change("resource add-owner")
 @_NAME
 @argument("node", NODE, required=False)

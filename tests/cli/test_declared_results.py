@@ -57,7 +57,9 @@ $ cluster group WEB /prop Description=Shop
 ARGUMENTS = {
     **dict.fromkeys(("Cluster.next_page", "Cluster.next_status"), (0, True)),
     **dict.fromkeys(("Group.health", "Group.owners", "Group.explain", "Group.dependencies"), ("SQL",)),
-    **dict.fromkeys(("Resource.dependencies", "Resource.owners", "Resource.checkpoints"), ("App",)),
+    **dict.fromkeys(
+        ("Resource.dependencies", "Resource.dependents", "Resource.owners", "Resource.checkpoints"), ("App",)
+    ),
     **dict.fromkeys(("Insight.shutdown_check", "Upkeep.restart"), ("NODE2",)),
     **dict.fromkeys(("PostgreSQL.job", "FileServer.job"), ("NODE1", "0" * 8)),
     "Cluster.progress": ("group online", ["WEB"]),

@@ -40,6 +40,7 @@ resource rename TMP HELPER
 resource move HELPER WEB
 group delete SPARE
 resource add-dependency APP HELPER
+resource dependents HELPER
 resource remove-dependency APP HELPER
 resource set-dependencies APP [HELPER]
 resource remove-owner APP NODE3
@@ -304,6 +305,13 @@ def test_a_misspelt_common_property_does_not_become_a_private_one(run):
     assert refused.exit_code and "did you mean 'RestartThreshold'" in refused.output
     assert not run("resource set S RestartTreshold=5 --private").exit_code
     assert not run("resource set S RestartTreshold=6").exit_code
+
+
+def test_the_dependents_of_a_resource_are_listed_in_both_syntaxes(run):
+    run("group create WEB --template application address=10.0.0.60/24 program=/bin/app")
+
+    for line in ("resource dependents 'WEB IP' -o json", "res 'WEB IP' /listdependents --output json"):
+        assert ["Generic Application"] == [row["type"] for row in json.loads(run(line).stdout)]
 
 
 def test_an_export_does_not_replace_a_backup(run, tmp_path):

@@ -85,6 +85,12 @@ class ResourceHandler(Handler):
         providers = self.resource(name).depends_on
         return [instances.resource_of(config, config.resources[provider], view) for provider in providers]
 
+    @answers(api.resource.dependents)
+    def dependents(self, name: str) -> list[ResourceRow]:
+        config, provider = self.config, self.resource(name)
+        users = (resource for resource in config.resources_of(provider.group) if provider.id in resource.depends_on)
+        return [instances.resource_of(config, resource, self.access.view()) for resource in users]
+
     @answers(api.resource.owners)
     def owners(self, name: str) -> list[str]:
         return dto.names_of(self.config, possible_owners(self.config, self.resource(name)))

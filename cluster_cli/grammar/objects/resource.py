@@ -178,6 +178,14 @@ RESOURCE = ObjectSpec(
             run=lambda session, line: commands.resource.dependencies(session, line.subject),
         ),
         action(
+            "listdependents",
+            "",
+            "Show the resources that depend directly on it.",
+            needs_name=True,
+            read_only=True,
+            run=lambda session, line: commands.resource.dependents(session, line.subject),
+        ),
+        action(
             "adddependency",
             ":RESOURCE",
             "Make it depend on that resource.",
