@@ -95,6 +95,7 @@ ARGUMENTS = {
     "Operation.show": (1,),
     "Operation.wait": (1,),
     "Operation.preview": (api.node.restart_service("NODE3"),),
+    "Token.create": ("deploy", "operator"),
     "Mirror.check_disk": ("NODE1", "/dev/sdd"),
 }
 """For the queries that need arguments. The other NLB queries get the farm's name."""

@@ -26,11 +26,22 @@ CORRECTED_SINCE_0_3_0 = {
     # Scripts from Windows add nodes that are possible owners already. That now passes with a note.
     "cluster res R /addowner:NODE2": 0,
 }
-CORRECTED_EXIT_CODES = {"0.2.0": CORRECTED_SINCE_0_2_0 | CORRECTED_SINCE_0_3_0, "0.3.0": CORRECTED_SINCE_0_3_0}
+COMMANDS_SINCE_0_3_0 = {
+    # 0.3.0 answered these with a usage error and a hint. They are commands now, and change 5 cannot be undone.
+    "cluster group list": 0,
+    "cluster health": 0,
+    "cluster status group": 0,
+    "cluster undo 5": 1,
+}
+CORRECTED_EXIT_CODES = {
+    "0.2.0": CORRECTED_SINCE_0_2_0 | CORRECTED_SINCE_0_3_0,
+    "0.3.0": CORRECTED_SINCE_0_3_0 | COMMANDS_SINCE_0_3_0,
+}
 
 CHANGED_OUTPUT = (
-    # A note, not a row. It suggests the Linux-style command now.
+    # Notes, not rows. They suggest the Linux-style command now.
     "Note: The cluster has two votes",
+    "Note: The agent will .* check that with",
     r"cluster restype.* \| .* General ",  # The class is "Unknown" again, as in 0.2.0.
     r"cluster /ver(sion)? --output json \| \.(level|level_max|version) = ",
 )

@@ -5,6 +5,7 @@ A line that did what was asked must keep working. Only one that was silently mis
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -65,7 +66,7 @@ REFUSED_SINCE_0_3_0 = {
     "One of two contradictory values was dropped.": (
         given("stress", "minutes", when=lambda old: "seconds" in old["options"]),
         lambda line, old: line[-2:] == ["A=1", "A=2"],
-        lambda line, old: line[-2:] == ["/cluster:A", "/cluster:B"],
+        lambda line, old: sum(bool(re.match("(/|--)cluster[:=]", word)) for word in line) > 1,
         lambda line, old: (
             (old["object"] == "cluster" or line[1] not in syntax.OBJECT_KEYWORDS)
             and any(word.startswith("--cluster") for word in line[2:])
@@ -100,7 +101,13 @@ REFUSED_SINCE_0_2_0 = {
     ),
 }
 
-OBJECTS_SINCE_0_2_0 = {"log", "nodes"}
+REFUSED_IN_ALL = {
+    "A value without '=' is spelled like an option that was added later. --reason=/yes is still taken as text.": (
+        lambda line, old: re.search(r" --?[\w-]+ /(nodefaults|schema|secret|yes)\b", " ".join(line)),
+    ),
+}
+
+OBJECTS_SINCE_0_2_0 = {"diagnose", "log", "monitor", "nodes", "stress", "validate"}
 """As the first word of a line, these named a cluster in 0.1.0."""
 
 REFUSALS = {"0.1.0": REFUSED_SINCE_0_2_0 | REFUSED_SINCE_0_3_0, "0.2.0": REFUSED_SINCE_0_3_0}
@@ -157,8 +164,13 @@ def is_change(line):
     return values is not None and bool(values.get("all_", True) or values.get("group"))
 
 
+def has_slash_option(line):
+    """Return whether the line mixes the syntaxes, so that a Linux-style command would take an option for a name."""
+    return any(word.startswith("/") and syntax.is_option(word) for word in line)
+
+
 def is_listed(release, line, old):
-    reasons = REFUSALS.get(release.version, {})
+    reasons = REFUSALS.get(release.version, {}) | REFUSED_IN_ALL
     return any(matches(line, old) for patterns in reasons.values() for matches in patterns)
 
 
@@ -179,7 +191,7 @@ def test_accepted_lines_do_not_become_linux_style_commands(accepted, typed):
     """A line that is refused now may be a Linux-style query, but never a change."""
     for words, _, new in accepted:
         line = typed.get(tuple(words))
-        if line and is_linux_style(line):
+        if line and is_linux_style(line) and not has_slash_option(line):
             assert (new is None or words[1:] == ["mirror", "list"]) and not is_change(line), line
 
 
@@ -188,4 +200,6 @@ def test_linux_style_commands_are_not_taken_over_by_the_grammar(accepted, typed)
     accepted_then = {tuple(line) for line, _, _ in accepted}
     newly_accepted = [line for words, line in typed.items() if words not in accepted_then and meaning_now(words)]
 
-    assert [line for line in newly_accepted if linux_style_parameters(line) is not None] == []
+    assert [] == [
+        line for line in newly_accepted if linux_style_parameters(line) is not None and not has_slash_option(line)
+    ]
