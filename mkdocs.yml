@@ -211,6 +211,7 @@ nav:
           - decisions/heartbeats.md
           - decisions/short-heartbeats.md
           - decisions/secrets.md
+          - decisions/typed-api.md
           - decisions/messages.md
           - decisions/console.md
           - decisions/http-api.md
