@@ -241,7 +241,9 @@ class ClusterService(Runtime):
         node = NodeId(self._node_config.node_id)
         self._inspector = TypeInspector(node_name=self._node_config.node)
         self._background_inspector = TypeInspector(node_name=self._node_config.node, background=True)
-        self._types = TypeRegistrar(node, installed=self._inspector.installed, config=self.config, execute=self.execute)
+        self._types = TypeRegistrar(
+            node, installed=lambda: self._inspector.installed(self.config()), config=self.config, execute=self.execute
+        )
         self._readiness = ReadinessChecker(
             node,
             ready=lambda query: self.secrets.redactor.redact_nested(self._background_inspector.ready(query)),

@@ -18,8 +18,7 @@ from clussvc.model.resources.resource_type import complete_private
 from clussvc.resources.monitor.client.connection import MonitorClient
 from clussvc.resources.monitor.client.leftovers import release_leftovers
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, monitor_directory
-from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.catalogue import BUILT_IN, TypeCatalogue
+from clussvc.resources.types.catalogue import WITH_START_GUARDS, TypeCatalogue
 from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, service_lock
 from clussvc.setup.node_config import NodeConfig
 
@@ -34,12 +33,11 @@ MONITORS_AT_ONCE: Final = 8
 
 def update_guards(data: Path, resources: Sequence[Resource]) -> None:
     """Make these the only guarded resources of the node with this data directory. Raises ClusterError or OSError."""
-    for kind in map(TypeCatalogue().find, BUILT_IN):
-        if any("guard_starts" in vars(base) for base in kind.__mro__ if base is not ResourceType):
-            own = [resource for resource in resources if resource.type.casefold() == kind.info.name.casefold()]
-            started = [complete_private(kind.info, each.private) for each in own if each.persistent_state]
-            stopped = [complete_private(kind.info, each.private) for each in own if not each.persistent_state]
-            kind.guard_starts(data, started, stopped)
+    for kind in map(TypeCatalogue().find, WITH_START_GUARDS):
+        own = [resource for resource in resources if resource.type.casefold() == kind.info.name.casefold()]
+        started = [complete_private(kind.info, each.private) for each in own if each.persistent_state]
+        stopped = [complete_private(kind.info, each.private) for each in own if not each.persistent_state]
+        kind.guard_starts(data, started, stopped)
 
 
 def release(file: NodeConfig) -> None:

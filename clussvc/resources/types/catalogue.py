@@ -22,46 +22,52 @@ from clussvc.resources.type_info import declaration_of
 from clussvc.resources.types.base import Resource, ResourceType
 
 ENTRY_POINT_GROUP: Final = "clussvc.resource_types"
-BUILT_IN: Final[Mapping[str, str]] = {
-    "BGP Route": "network.bgp.route:BgpRoute",
-    "BGP Speaker": "network.bgp.speaker:BgpSpeaker",
-    "Container": "container.container:Container",
-    "DHCP Service": "network.dhcp_service:DHCPService",
+BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
+    "BGP Route": ("network.bgp.route:BgpRoute", 1),
+    "BGP Speaker": ("network.bgp.speaker:BgpSpeaker", 1),
+    "Container": ("container.container:Container", 2),
+    "DHCP Service": ("network.dhcp_service:DHCPService", 2),
     "Distributed Transaction Coordinator": (
-        "transactions.distributed_transaction_coordinator:DistributedTransactionCoordinator"
+        "transactions.distributed_transaction_coordinator:DistributedTransactionCoordinator",
+        2,
     ),
-    "File Server": "shares.file_server:FileServer",
-    "File Share": "shares.file_share:FileShare",
-    "Generic Application": "application.generic_application:GenericApplication",
-    "Generic Script": "script.generic_script:GenericScript",
-    "Generic Service": "service.generic_service:GenericService",
-    "Health Check": "health.health_check:HealthCheck",
-    "IP Address": "network.ip_address:IPAddress",
-    "IPv6 Address": "network.ipv6_address:IPv6Address",
-    "Kernel NFS Share": "shares.kernel_nfs_share:KernelNFSShare",
-    "Leadership": "leadership:Leadership",
-    "Message Queuing": "messaging.message_queuing:MessageQueuing",
-    "Message Trigger": "messaging.message_trigger:MessageTrigger",
-    "Mirror Replica": "mirror.replica:MirrorReplica",
-    "Mirrored Disk": "mirror.mirrored_disk:MirroredDisk",
-    "Network Load Balancing": "network.network_load_balancing:NetworkLoadBalancing",
-    "Network Name": "network.network_name:NetworkName",
-    "NFS Share": "shares.nfs_share:NFSShare",
-    "Node Address": "network.node_address:NodeAddress",
-    "Notify Command": "application.notify_command:NotifyCommand",
-    "OCF Agent": "ocf.ocf_agent:OcfAgent",
-    "PgBouncer Control": "postgresql.pgbouncer.control:PgBouncerControl",
-    "Physical Disk": "disk.physical_disk:PhysicalDisk",
-    "PostgreSQL": "postgresql.shared_disk:PostgreSQL",
-    "PostgreSQL Copy": "postgresql.replica:PostgreSQLReplica",
-    "PostgreSQL Leader": "postgresql.primary:PostgreSQLPrimary",
-    "PostgreSQL Reader": "postgresql.reader:PostgreSQLReader",
-    "Print Spooler": "printing.print_spooler:PrintSpooler",
-    "Scheduled Task": "application.scheduled_task:ScheduledTask",
-    "Virtual Machine": "vm.virtual_machine:VirtualMachine",
+    "File Server": ("shares.file_server:FileServer", 2),
+    "File Share": ("shares.file_share:FileShare", 2),
+    "Generic Application": ("application.generic_application:GenericApplication", 3),
+    "Generic Script": ("script.generic_script:GenericScript", 2),
+    "Generic Service": ("service.generic_service:GenericService", 2),
+    "Health Check": ("health.health_check:HealthCheck", 1),
+    "IP Address": ("network.ip_address:IPAddress", 2),
+    "IPv6 Address": ("network.ipv6_address:IPv6Address", 2),
+    "Kernel NFS Share": ("shares.kernel_nfs_share:KernelNFSShare", 3),
+    "Leadership": ("leadership:Leadership", 2),
+    "Message Queuing": ("messaging.message_queuing:MessageQueuing", 3),
+    "Message Trigger": ("messaging.message_trigger:MessageTrigger", 2),
+    "Mirror Replica": ("mirror.replica:MirrorReplica", 1),
+    "Mirrored Disk": ("mirror.mirrored_disk:MirroredDisk", 1),
+    "Network Load Balancing": ("network.network_load_balancing:NetworkLoadBalancing", 2),
+    "Network Name": ("network.network_name:NetworkName", 5),
+    "NFS Share": ("shares.nfs_share:NFSShare", 3),
+    "Node Address": ("network.node_address:NodeAddress", 1),
+    "Notify Command": ("application.notify_command:NotifyCommand", 1),
+    "OCF Agent": ("ocf.ocf_agent:OcfAgent", 3),
+    "PgBouncer Control": ("postgresql.pgbouncer.control:PgBouncerControl", 1),
+    "Physical Disk": ("disk.physical_disk:PhysicalDisk", 2),
+    "PostgreSQL": ("postgresql.shared_disk:PostgreSQL", 4),
+    "PostgreSQL Copy": ("postgresql.replica:PostgreSQLReplica", 5),
+    "PostgreSQL Leader": ("postgresql.primary:PostgreSQLPrimary", 4),
+    "PostgreSQL Reader": ("postgresql.reader:PostgreSQLReader", 3),
+    "Print Spooler": ("printing.print_spooler:PrintSpooler", 2),
+    "Scheduled Task": ("application.scheduled_task:ScheduledTask", 2),
+    "Virtual Machine": ("vm.virtual_machine:VirtualMachine", 2),
 }
-"""The built-in types by stored name, as ``module:class`` below this package. A module is imported on first use."""
-_BY_FOLDED_NAME: Final = {name.casefold(): target for name, target in BUILT_IN.items()}
+"""The built-in types by stored name: ``module:class`` below this package, and the version of the declaration.
+
+A module is imported on first use, so that a node has only the types in memory that its cluster uses.
+"""
+WITH_START_GUARDS: Final = ("Generic Service",)
+"""The built-in types that define ``guard_starts``."""
+_BY_FOLDED_NAME: Final = {name.casefold(): entry for name, entry in BUILT_IN.items()}
 
 
 class TypeCatalogue:
@@ -102,9 +108,21 @@ class TypeCatalogue:
         self.find(name).clean(record)
 
 
-def built_in_declarations() -> tuple[TypeDeclaration, ...]:
-    """Return the declarations of the built-in types, sorted by name."""
-    return tuple(declaration_of(_load(target).info) for _, target in sorted(_BY_FOLDED_NAME.items()))
+def built_in_declarations(registered: Iterable[TypeDeclaration] = ()) -> tuple[TypeDeclaration, ...]:
+    """Return the declarations of the built-in types, sorted by name.
+
+    A type that is among ``registered`` with its present version is taken from there, and is not imported.
+    """
+    known = {(each.name.casefold(), each.version): each for each in registered if not each.package}
+    return tuple(
+        known.get((name, version)) or declaration_of(_load(target).info)
+        for name, (target, version) in sorted(_BY_FOLDED_NAME.items())
+    )
+
+
+def is_built_in_name(name: str) -> bool:
+    """Return whether a built-in type has that stored name."""
+    return name.casefold() in _BY_FOLDED_NAME
 
 
 def package_declarations() -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
@@ -130,8 +148,8 @@ def package_declarations() -> tuple[tuple[TypeDeclaration, ...], Mapping[str, st
 
 def built_in_type(name: str) -> type[ResourceType] | None:
     """Return the class of a built-in type by its stored name, or None."""
-    target = _BY_FOLDED_NAME.get(name.casefold())
-    return _load(target) if target else None
+    entry = _BY_FOLDED_NAME.get(name.casefold())
+    return _load(entry[0]) if entry else None
 
 
 def access_openings(

@@ -18,6 +18,7 @@ from importlib.metadata import entry_points
 from typing import Any, Final
 
 from clussvc import codec
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
@@ -27,7 +28,7 @@ from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.resources.sdk.validation import code_of, suspension_summary
 from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, built_in_declarations
+from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, built_in_declarations, is_built_in_name
 from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, has_checker
 
 REPLY_TIMEOUT_S: Final = 10.0
@@ -54,24 +55,27 @@ class TypeInspector:
         self._lock = threading.Lock()
         self._process: subprocess.Popen[bytes] | None = None
         self._idle_timer: threading.Timer | None = None
-        self._built_in: tuple[TypeDeclaration, ...] = ()
         self._claims: dict[str, Sequence[str]] = {}
         self._claims_until_s = 0.0
 
-    def installed(self) -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
+    def installed(self, config: Config | None = None) -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
         """Return the declarations of all installed types, and the errors of the unusable ones by name.
 
+        With ``config``, only the built-in types that it uses or does not know are imported.
         Raises ClusterError(``type-stuck``) if the packages cannot be inspected.
         """
-        self._built_in = self._built_in or built_in_declarations()
+        if config is not None:
+            # An upgrade with pip may replace the files before a type is needed.
+            TypeCatalogue().preload({resource.type for resource in config.resources.values()})
+        built_in = built_in_declarations(known.declaration for known in (config.types.values() if config else ()))
         if not entry_points(group=ENTRY_POINT_GROUP):
-            return self._built_in, {}
+            return built_in, {}
         with self._lock:
             # Use a new process, since a package may have changed.
             self._close()
             reply = self._request({"ask": "declarations"})
         declared = tuple(codec.from_plain(TypeDeclaration, each) for each in reply["declared"])
-        return (*self._built_in, *declared), reply["troubles"]
+        return (*built_in, *declared), reply["troubles"]
 
     def problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Run a type's own check of these values; see ``ClusterAccess.value_problems``."""
@@ -109,8 +113,7 @@ class TypeInspector:
 
     def is_built_in(self, type_name: str) -> bool:
         """Return whether the type is built in."""
-        self._built_in = self._built_in or built_in_declarations()
-        return any(each.name.casefold() == type_name.casefold() for each in self._built_in)
+        return is_built_in_name(type_name)
 
     def probe(self, probes: Sequence[ResourceProbe], node_name: str) -> dict[ResourceId, Activity]:
         """Return which of these resources are active on this node. Raises ClusterError(``type-stuck``)."""

@@ -25,6 +25,8 @@ from clussvc.model.resources.resource_type import (
 )
 from clussvc.resources.level0_types import LEVEL0_TYPES, check_level0
 from clussvc.resources.type_info import ResourceTypeInfo, check_private
+from clussvc.resources.types import catalogue
+from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
 from clussvc.resources.value_rules import prefix_length
 
@@ -213,3 +215,21 @@ def test_prefix_length_inverts_the_mask(prefix):
 def test_prefix_length_refuses_invalid_masks(mask):
     found = prefix_length(str(mask))
     assert found is None or ipaddress.IPv4Network((0, found)).netmask == mask
+
+
+def test_the_catalogue_knows_what_the_service_needs_without_an_import():
+    versions = {name: version for name, (_, version) in catalogue.BUILT_IN.items()}
+    unguarded = ResourceType.guard_starts.__func__
+    guarded = [name for name in BUILT_IN if catalogue.built_in_type(name).guard_starts.__func__ is not unguarded]
+
+    assert versions == {name: declaration.version for name, declaration in BUILT_IN.items()}
+    assert guarded == list(catalogue.WITH_START_GUARDS)
+
+
+def test_only_a_registered_declaration_of_the_present_version_replaces_the_import():
+    same = replace(BUILT_IN["Container"], description="registered")
+    older = replace(BUILT_IN["IP Address"], version=1)
+
+    result = {declaration.name: declaration for declaration in built_in_declarations([same, older])}
+
+    assert result == BUILT_IN | {"Container": same}
