@@ -121,6 +121,7 @@ nav:
       - operations/logs.md
       - operations/moving-groups.md
       - operations/maintenance.md
+      - operations/operations.md
       - operations/planned-stops.md
       - operations/adding-and-removing-nodes.md
       - operations/rolling-upgrade.md

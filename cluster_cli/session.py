@@ -6,7 +6,6 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import Enum, unique
 from typing import Any, Literal
 
 from clussvc import api
@@ -15,6 +14,8 @@ from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.user_input import units
+from clussvc.operations.cluster import Cluster, Failed, Outcome
+from clussvc.operations.cluster import WaitState as WaitState
 from cluster_cli import impact, streams
 
 STATUS_PENDING = 997
@@ -29,21 +30,12 @@ CHANGES_AT_ONCE = 500
 BATCH_SIZE = 100
 """Batch size when the changes need several requests anyway. Batches are small, because each blocks the Raft log."""
 
-POLL_INTERVAL_S = 0.1
-FAILURE_CONFIRMED_S = 1.5
-"""How long a failure must persist before a wait reports it: a restart or a failover may be about to follow."""
+CommandFailed = Failed
+"""A command failed for a reason that the client detected itself, or in code that it shares with operations."""
 
 
 class WhatIfStop(Exception):
     """Ends a ``/whatif`` command at the point where it would read the results of its changes."""
-
-
-class CommandFailed(Exception):
-    """A command failed for a reason that the client detected itself."""
-
-    def __init__(self, status: int, message: str, code: str = "failed") -> None:
-        super().__init__(message)
-        self.report = Report(code=code, status=status, message=message)
 
 
 class UsageError(CommandFailed):
@@ -51,15 +43,6 @@ class UsageError(CommandFailed):
 
     def __init__(self, message: str) -> None:
         super().__init__(87, message, "bad-argument")
-
-
-@unique
-class WaitState(Enum):
-    """The state of an operation that a command waits for."""
-
-    PENDING = "pending"
-    DONE = "done"
-    FAILED = "failed"
 
 
 @dataclass(kw_only=True)
@@ -303,24 +286,36 @@ class Session:
             self._client.close()
             self._client = None
 
+    @property
+    def cluster(self) -> Cluster:
+        """The port for the code in :mod:`clussvc.operations`."""
+        return Cluster(_SessionConnection(self))
+
     def wait(self, poll: Callable[[], WaitState], limit_s: float | None) -> WaitState:
         """Poll until done, permanently failed, or timed out (PENDING). A limit of None waits indefinitely."""
-        start = time.monotonic()
-        failed_since: float | None = None
-        while True:
-            progress = poll()
-            now = time.monotonic()
-            if progress is WaitState.DONE:
-                return progress
-            if progress is WaitState.FAILED:
-                failed_since = now if failed_since is None else failed_since
-                if now - failed_since >= FAILURE_CONFIRMED_S:
-                    return progress
-            else:
-                failed_since = None
-            if limit_s is not None and now - start >= limit_s:
-                return WaitState.FAILED if progress is WaitState.FAILED else WaitState.PENDING
-            time.sleep(POLL_INTERVAL_S)
+        return self.cluster.wait(lambda: Outcome(poll()), limit_s).state
+
+
+class _SessionConnection:
+    """Runs queries through a session, and raises refusals as shared code expects them."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+
+    def call(self, query: Query[R]) -> R:
+        try:
+            return self._session.call(query)
+        except CommandRefused as refused:
+            raise Failed(refused.report.status, refused.report.message, refused.report.code) from refused
+
+    def now_s(self) -> float:
+        return time.monotonic()
+
+    def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    def new_id(self) -> str:
+        return os.urandom(12).hex()
 
 
 def _not_supported() -> CommandFailed:

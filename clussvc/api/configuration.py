@@ -9,6 +9,7 @@ from clussvc.api.roles import Role
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import Difference, Preview
+    from clussvc.api.results.operations import OperationRow
 
 OBJECT: Final = ApiObject("Configuration")
 
@@ -64,5 +65,25 @@ def undo(cursor: int, digest: str, resume: bool = False) -> None:
 @OBJECT.query()
 def last_change() -> int:
     """Return the event of the caller's last command, for :meth:`undo`. Refused with ``cannot-undo`` if that command
-    did not change the configuration, or was an undo itself.
+    did not change the configuration, or was an undo itself. For an apply or a deletion of several steps, it is
+    the start of the operation, which stands for all of them.
+    """
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, "configuration", secret=("document",))
+def apply_in_steps(
+    document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None
+) -> OperationRow:
+    """Like :meth:`apply`, as an operation that makes all steps. If it fails or is cancelled, those made stay."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, "configuration")
+def undo_in_steps(cursor: int, digest: str) -> OperationRow:
+    """Like :meth:`undo`, as an operation that makes all steps."""
+
+
+@OBJECT.operation(Role.OPERATOR, "adoption")
+def adopt(groups: list[str] | None = None, step_limit_s: float | None = 300) -> OperationRow:
+    """Bring these offline groups, or all, online where their services already run, without restarting them. The
+    operation fails if one of its waits takes longer than ``step_limit_s``.
     """

@@ -162,3 +162,8 @@ def rolling_restart(name: str, step_limit_s: float | None = 300) -> OperationRow
     """Restart the instances of a parallel group one at a time, or any other group at once. The operation fails if one
     of its waits takes longer than ``step_limit_s``.
     """
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, "deletion")
+def delete_with_resources(name: str) -> OperationRow:
+    """Delete the group's resources, and then the group, once the instances of a parallel group have stopped."""

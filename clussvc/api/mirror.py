@@ -31,3 +31,15 @@ def check_disk(
     """Return the ``problems`` that keep a disk out of a mirror, its ``size_bytes``, whether it ``has_data`` of
     the mirror, and the node's ``address`` in ``network``. Nothing is changed.
     """
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def create(
+    group: str,
+    disks: dict[str, str],
+    network: str = "",
+    mount: str = "",
+    file_system: str = "ext4",
+    mirror_id: str = "",
+) -> None:
+    """Add a mirrored disk to a group, as ``cluster mirror create`` does. ``disks`` has the devices of two nodes."""

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         NlbStatus,
         NlbVerdict,
     )
+    from clussvc.api.results.operations import OperationRow
 
 OBJECT: Final = ApiObject("Nlb")
 
@@ -75,6 +76,11 @@ def deletion(name: str, whole_group: bool = False) -> NlbDeletion:
 @OBJECT.change(Role.ADMINISTRATOR)
 def delete(name: str, whole_group: bool = False) -> None:
     """Delete the NLB resource, or with ``whole_group`` all resources of its group. The group itself remains."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, "deletion")
+def stop_and_delete(name: str, whole_group: bool = False) -> OperationRow:
+    """Drain the hosts, make the change ``delete``, and then delete the group if that has left it empty."""
 
 
 @OBJECT.query()

@@ -170,13 +170,25 @@ class StartType(Declaration, Generic[P]):
     """The declaration of a request that starts an operation."""
 
     def __init__(
-        self, object_: str, function: Callable[..., Any], role: Role, module: str, secret: tuple[str, ...]
+        self,
+        object_: str,
+        function: Callable[..., Any],
+        role: Role,
+        module: str,
+        secret: tuple[str, ...],
+        transient: tuple[str, ...] = (),
     ) -> None:
         super().__init__(object_, function, role)
         self.module = module
         """The module of :mod:`clussvc.operations.kinds` that has the plan and the steps."""
-        self.secret = secret
+        self.secret = secret + transient
         """The arguments that are or may contain secrets."""
+        self.transient = transient
+        """The secret texts that must never be stored. In the service, only the plan gets them."""
+
+    def storable(self, arguments: Plain) -> Plain:
+        """Return the arguments with an empty text for each transient one."""
+        return arguments | dict.fromkeys(self.transient, "")
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Start:
         return Start(self.object, self.method, args, kwargs)
@@ -209,10 +221,10 @@ class ApiObject:
         return lambda function: ChangeType(self.name, function, role, risky=risky)
 
     def operation(
-        self, role: Role, module: str, *, secret: tuple[str, ...] = ()
+        self, role: Role, module: str, *, secret: tuple[str, ...] = (), transient: tuple[str, ...] = ()
     ) -> Callable[[Callable[P, object]], StartType[P]]:
         """Declare the start of an operation. It takes a request id like a change, and only JSON types as arguments."""
-        return lambda function: StartType(self.name, function, role, module, secret)
+        return lambda function: StartType(self.name, function, role, module, secret, transient)
 
 
 def encoded(value: R) -> Encoded[R]:

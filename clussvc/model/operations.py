@@ -127,6 +127,11 @@ class Operation:
         return self.progress.ended
 
     @property
+    def reason(self) -> str:
+        """The reason that the event history records for its changes."""
+        return self.author.why or f"operation {self.number}"
+
+    @property
     def remedy(self) -> str:
         """The remedy for a failure of the current step, if that is past the point of no return."""
         reached = self.steps[: self.progress.position + 1]

@@ -18,8 +18,13 @@ OMITTED: Final = "(too long to show)"
 
 
 def pack(arguments: Plain) -> bytes:
-    """Compress the arguments. Raises Failed if they are too large."""
-    packed = zlib.compress(json.dumps(arguments).encode())
+    """Compress the arguments."""
+    return zlib.compress(json.dumps(arguments).encode())
+
+
+def pack_for_log(declared: StartType[Any], arguments: Plain) -> bytes:
+    """Compress the arguments that may be stored. Raises Failed if they are too large."""
+    packed = pack(declared.storable(arguments))
     require_size("arguments, compressed,", len(packed), PACKED_BYTES_MAX)
     return packed
 

@@ -9,13 +9,13 @@ from typing import Final, NamedTuple, Protocol
 from clussvc.api.requests import Query, R
 from clussvc.model.reports import Report
 
-POLL_INTERVAL_S: Final = 0.2
+POLL_INTERVAL_S: Final = 0.1
 FAILURE_CONFIRMED_S: Final = 1.5
 """How long a failure must persist before a wait reports it: a restart or a failover may be about to follow."""
 
 
 class Failed(Exception):
-    """A request was refused, or a plan or step cannot go on. ``status`` is the Win32 status for the user."""
+    """A request was refused, or a plan, step or command cannot go on. ``status`` is the Win32 status for the user."""
 
     def __init__(self, status: int, message: str, code: str = "failed") -> None:
         super().__init__(message)
@@ -25,6 +25,10 @@ class Failed(Exception):
     def report(self) -> Report:
         """The failure as a refusal."""
         return Report(code=self.code, status=self.status, message=self.message)
+
+
+class Aborted(Failed):
+    """The step at the point of no return has failed without effect. It is not tried again, and is rolled back."""
 
 
 class Cancelled(BaseException):
@@ -63,6 +67,9 @@ class Connection(Protocol):
     def sleep(self, seconds: float) -> None:
         """Pause."""
 
+    def new_id(self) -> str:
+        """Return 24 random hexadecimal digits."""
+
 
 class Cluster:
     """Queries and waits."""
@@ -70,6 +77,7 @@ class Cluster:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self.now_s = connection.now_s
+        self.new_id = connection.new_id
 
     def call(self, query: Query[R]) -> R:
         """Run a query. Raises Failed if it is refused."""

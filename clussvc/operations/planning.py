@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import Plain, StartType, plain
 from clussvc.model.operations import Lock, Operation, PlannedStep, Progress
-from clussvc.operations.arguments import pack, public, redactor_of, require_size
+from clussvc.operations.arguments import pack, pack_for_log, public, redactor_of, require_size
 from clussvc.operations.cluster import Connection, Failed
 from clussvc.operations.kind import Plan, Planner, kind_of
 from clussvc.operations.run import SENTENCE_LENGTH_MAX, STATE_BYTES_MAX
@@ -21,10 +21,15 @@ STEPS_BYTES_MAX: Final = 128 * 1024
 
 
 def new_operation(
-    connection: Connection, declared: StartType[Any], arguments: Plain, require_free: Callable[[Lock], None]
+    connection: Connection,
+    declared: StartType[Any],
+    arguments: Plain,
+    require_free: Callable[[Lock], None],
+    *,
+    in_client: bool = False,
 ) -> Operation:
     """Plan an operation, and return its record without a number or an author. Raises Failed."""
-    packed = pack(arguments)
+    packed = pack(arguments) if in_client else pack_for_log(declared, arguments)
     planner = Planner(connection, require_free, is_preview=False)
     plan = _plan(planner, declared, arguments)
     known, steps = kind_of(declared).steps, []
@@ -56,7 +61,7 @@ def preview(
     connection: Connection, declared: StartType[Any], arguments: Plain, require_free: Callable[[Lock], None]
 ) -> OperationPreview:
     """Plan an operation, and describe it. Raises Failed."""
-    pack(arguments)
+    pack_for_log(declared, arguments)
     planner = Planner(connection, require_free, is_preview=True)
     plan = _plan(planner, declared, arguments)
     redact = redactor_of(declared, arguments).redact_nested

@@ -16,6 +16,9 @@ from clussvc.operations.cluster import Cancelled, Cluster, Connection
 
 STATE_BYTES_MAX: Final = 64 * 1024
 RESULT_BYTES_MAX: Final = 16 * 1024
+CHANGES_AT_ONCE: Final = 500
+BATCH_SIZE: Final = 100
+"""For changes that need several log entries anyway. Batches are small, because each blocks the Raft log."""
 LINES_KEPT: Final = 20
 SENTENCE_LENGTH_MAX: Final = 2_000
 
@@ -76,6 +79,12 @@ class Run(Cluster):
     def change_many(self, changes: Sequence[Change], /, **values: Any) -> None:
         """Like :meth:`change`, for up to 500 changes that are made atomically."""
         self.change(api.cluster.change_many([*changes]), **values)
+
+    def change_once(self, mark: str, changes: Sequence[Change]) -> None:
+        """Make any number of changes, atomically if they fit into one request. The state counts them under ``mark``."""
+        size = CHANGES_AT_ONCE if len(changes) <= CHANGES_AT_ONCE else BATCH_SIZE
+        for start in range(self.state.get(mark, 0), len(changes), size):
+            self.change_many(changes[start : start + size], **{mark: start + size})
 
     def progress(self, sentence: str) -> None:
         """Tell the users what is happening. Each new sentence costs a log entry."""

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple, assert_never
 
 from clussvc.model.operations import CANCELLED, Failure, Operation, Progress
 from clussvc.operations.arguments import redactor_of, unpack
-from clussvc.operations.cluster import Cancelled, Failed
+from clussvc.operations.cluster import Aborted, Cancelled, Failed
 from clussvc.operations.kind import Kind, find_kind
 from clussvc.operations.run import Driver, Run
 
@@ -82,6 +82,9 @@ def run_to_end(driver: Driver, log_defect: Callable[[], None]) -> None:
         try:
             failure = _try_action(run, kind, action, log_defect)
             driver.commit(progress_after(run.current(), action.phase, failure))
+        except Aborted as aborted:
+            failure = Failure(code=aborted.code, status=aborted.status, message=run.clean(aborted.message))
+            driver.commit(replace(driver.record().progress, error=failure))
         except Cancelled:
             operation = driver.record()
             message = f"The {operation.description} was cancelled by {operation.cancelled_by}."
@@ -99,6 +102,8 @@ def _try_action(run: Run, kind: Kind, action: Next, log_defect: Callable[[], Non
             _perform(run, kind, action)
             return None
         except Failed as failed:
+            if isinstance(failed, Aborted) and action.phase is Phase.DO:
+                raise
             failure = Failure(code=failed.code, status=failed.status, message=run.clean(failed.message))
         except Exception:  # noqa: BLE001 -- a bug in a step must not keep the locks and the temporary changes
             log_defect()

@@ -66,7 +66,7 @@ def wait_until_restarted(
     node = rows_of(cluster, [group])[0]["node"]
     if outcome.state is WaitState.DONE and node != source:
         problem = f"Group '{group}' did not start again on {source} and has failed over to {node}."
-        return Outcome(WaitState.FAILED, f'{problem} For the cause: cluster explain "{group}"')
+        return Outcome(WaitState.FAILED, f"{problem} For the cause: {command('explain', group)}")
     return outcome
 
 
@@ -79,9 +79,13 @@ def rows_of(cluster: Cluster, groups: Sequence[str]) -> list[Mapping[str, Any]]:
     """Return the status of those groups and instances that still exist."""
     if len(groups) == 1:
         return list(cluster.call(api.group.status(groups[0])))
-    rows = (row for group in cluster.call(api.group.status()) for row in (group, *group["instances"]))
     wanted = set(groups)
-    return [row for row in rows if row["name"] in wanted]
+    return [row for row in all_rows(cluster) if row["name"] in wanted]
+
+
+def all_rows(cluster: Cluster) -> list[Mapping[str, Any]]:
+    """Return the status of all groups and instances."""
+    return [row for group in cluster.call(api.group.status()) for row in (group, *group["instances"])]
 
 
 def explain_hint(row: Mapping[str, Any]) -> str:

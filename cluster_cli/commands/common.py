@@ -11,6 +11,7 @@ from typing import Any, Final
 from clussvc.api.requests import R
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
+from clussvc.operations.cluster import Outcome
 from cluster_cli import polling
 from cluster_cli.commands.declaration import IGNORED, argument, flag, option, together
 from cluster_cli.commands.kinds import (
@@ -119,14 +120,7 @@ def wait_for_outcome(
 
 def poll_for_outcome(session: Session, poll: polling.Poll, limit_s: float | None) -> tuple[WaitState, str]:
     """Like :func:`wait_for_outcome`, for a condition that has to be polled."""
-    reason = ""
-
-    def observe() -> WaitState:
-        nonlocal reason
-        progress, reason = poll()
-        return progress
-
-    return session.wait(observe, limit_s), reason
+    return session.cluster.wait(lambda: Outcome(*poll()), limit_s)
 
 
 def with_outcome(progress: WaitState, reason: str, screen: Screen) -> Screen:

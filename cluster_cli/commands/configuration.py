@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import json
-import time
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
-from clussvc.model.errors import ClusterError
-from clussvc.model.reports import Report
+from clussvc.api.requests import Change, Start
 from cluster_cli import commands, history_time, impact, render
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
@@ -29,27 +26,13 @@ from cluster_cli.session import (
     CommandFailed,
     Session,
     UsageError,
-    report_of_error,
 )
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
-STEPS_MAX: Final = 5_000
-"""Limit on the steps (log entries) of one apply. It is more than the largest configuration needs."""
-INSTANCES_STOP_S: Final = 300.0
-"""How long the deletion of a parallel group waits for its instances to stop."""
-PLACEMENT_S: Final = 5.0
-"""How long a move of resources waits for a new group to get its owner."""
 GROUP_NOT_READY: Final = 5016
-RETRY_S: Final = 0.2
 CONTEXT_EVENTS: Final = 200
 """How many events before and after a time are read to detect timestamps from a wrong clock."""
-
-_Step = Callable[[Mapping[str, Any]], None]
-"""Makes the first step of a difference."""
-_Compare = Callable[[], Mapping[str, Any]]
-"""Returns the difference that is left."""
-
 
 _PRUNE: Final = flag("--prune", "Delete the objects that are not in the file.")
 _PASSPHRASE: Final = option(
@@ -257,32 +240,23 @@ def undo(session: Session, event: str) -> Screen:
     found = session.call(api.configuration.compare_undo(cursor))
     if found["changed"]:
         session.progress("\n".join([f"Undoing event {cursor}:", *(f"  {each}" for each in found["undone"]), ""]))
-
-    def step(plan: Mapping[str, Any]) -> None:
-        session.change(api.configuration.undo(cursor, plan["digest"], plan is not found))
-
-    return _make_changes(
-        session, found, step, lambda: session.call(api.configuration.compare_undo(cursor, True)), undoes=True
-    )
+    digest = found["digest"]
+    requests = api.configuration.undo(cursor, digest), api.configuration.undo_in_steps(cursor, digest)
+    return _make_changes(session, found, *requests, undoes=True)
 
 
 def apply_document(session: Session, document: Any, prune: bool, cursor: int | None = None) -> Screen:
     """Make the configuration match a document, or what it was at an event."""
-    how = prune, cursor
-    found = session.call(api.configuration.compare(document, *how))
-    brief = {"brief": True} if "brief" in found else {}
-    return _make_changes(
-        session,
-        found,
-        lambda plan: session.change(api.configuration.apply(document, plan["digest"], *how)),
-        lambda: session.call(api.configuration.compare(document, *how, **brief)),
-    )
+    found = session.call(api.configuration.compare(document, prune, cursor))
+    arguments = document, found["digest"], prune, cursor
+    requests = api.configuration.apply(*arguments), api.configuration.apply_in_steps(*arguments)
+    return _make_changes(session, found, *requests)
 
 
 def _make_changes(
-    session: Session, found: Mapping[str, Any], step: _Step, compare: _Compare, *, undoes: bool = False
+    session: Session, found: Mapping[str, Any], at_once: Change, in_steps: Start, *, undoes: bool = False
 ) -> Screen:
-    """Show the difference and apply it, in one log entry if it fits into one."""
+    """Show the difference and apply it: in one log entry if it fits into one, and otherwise as an operation."""
     from cluster_cli.commands import preview
 
     data = {"changed": found["changed"], "values": found["values"]}
@@ -309,45 +283,30 @@ def _make_changes(
             message = " ".join([*(risks if session.json else ()), "Nothing was changed. Add /yes to make this change."])
             raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
         text = ""
-    _apply_steps(found, step, compare)
+    if found["steps"] > 1 or not _make_at_once(session, at_once):
+        _make_in_steps(session, in_steps)
     done = "The change was made."
     return Screen(text=f"{text}\n\n{done}" if text else done, data=data)
 
 
-def _apply_steps(found: Mapping[str, Any], step: _Step, compare: _Compare) -> None:
-    """Apply the difference step by step. An error after the first step reports how many steps were made."""
-    steps = found["steps"]
-    done, since_s = 0, time.monotonic()
+def _make_at_once(session: Session, change: Change) -> bool:
+    """Make the change. Return False if it has to wait for a group, such as one whose instances are stopping."""
     try:
-        while found["changed"]:
-            try:
-                step(found)
-                done, since_s = done + 1, time.monotonic()
-                if found["steps"] <= 1:
-                    return
-            except CommandRefused as refused:
-                if time.monotonic() - since_s >= _retry_timeout_s(refused.report):
-                    raise
-                time.sleep(RETRY_S)
-            if done >= STEPS_MAX:
-                raise CommandFailed(
-                    5023, "The configuration keeps changing while it is applied.", "configuration-changed"
-                )
-            found = compare()
-    except (CommandRefused, ClusterError, CommandFailed) as problem:
-        if not done:
+        session.change(change)
+    except CommandRefused as refused:
+        if refused.report.status != GROUP_NOT_READY:
             raise
-        report = report_of_error(problem) if isinstance(problem, ClusterError) else problem.report
-        reason = report.message.replace("nothing was done", "this step was not made")
-        message = (
-            f"The change was made only in part: {done} of {steps} steps are done and stay in effect. The next one"
-            f" failed: {reason}\nRepeat the command to see what is left."
+        return False
+    return True
+
+
+def _make_in_steps(session: Session, start: Start) -> None:
+    from clussvc.admin.operations.client import fits_into_log
+
+    is_too_large = session.level >= 3 and not fits_into_log(start)
+    if is_too_large:
+        session.print_warning(
+            "Note: The document is too large for an operation, so this command makes the steps itself. If it is "
+            "interrupted, repeat it."
         )
-        raise CommandRefused(replace(report, message=message)) from problem
-
-
-def _retry_timeout_s(refusal: Report) -> float:
-    """Return how long to retry a refused step that is waiting for the effect of the previous one."""
-    if refusal.status != GROUP_NOT_READY:
-        return 0.0
-    return INSTANCES_STOP_S if "(Group.delete " in refusal.message else PLACEMENT_S
+    commands.operation.complete(session, start, in_client=is_too_large)

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.operations.domain_jobs import Server, failure, find_server, run_job
 from cluster_cli.commands import common
 from cluster_cli.commands import domain_membership as membership
 from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query, together
-from cluster_cli.commands.domain_jobs import Server, failure, run_job
 from cluster_cli.commands.kinds import (
     FILE,
     RESOURCE,
@@ -29,13 +29,10 @@ _LOGIN: Final = together(
 
 def _one(session: Session, name: str, *, previews: bool = True) -> Server:
     session.require_level_2_release()
-    servers = session.call(api.file_server.describe(name))
-    if servers[1:]:
-        names = ", ".join(server["name"] for server in servers)
-        raise UsageError(f"Group '{name}' has several File Servers. Name one of: {names}.")
+    server = find_server(session.cluster, name)
     if session.whatif and not previews:
         raise UsageError("This command changes no configuration, so it cannot be previewed.")
-    return servers[0]
+    return server
 
 
 def _table(rows: Sequence[Sequence[str]]) -> str:
@@ -67,7 +64,7 @@ def list_(session: Session) -> Screen:
 def status(session: Session, server: str) -> Screen:
     """Show a server's membership, and test it at a domain controller. Fails if the test does."""
     described = _one(session, server)
-    found = run_job(session, described, "status")
+    found = run_job(session.cluster, described, "status")
     if found["problem"]:
         raise failure(described, found["code"], found["problem"])
     other = f"; other accounts {found['other_id_range']}" if found["other_id_range"] else ""
@@ -118,7 +115,7 @@ def change_password(session: Session, server: str) -> Screen:
     """Change the machine password now. The server also does that every week."""
     described = _one(session, server, previews=False)
     return common.done(
-        f"The machine password of '{described['name']}' was changed.", run_job(session, described, "password")
+        f"The machine password of '{described['name']}' was changed.", run_job(session.cluster, described, "password")
     )
 
 
@@ -127,7 +124,7 @@ def change_password(session: Session, server: str) -> Screen:
 @_ACCOUNT
 def id_(session: Session, server: str, account: str) -> Screen:
     """Show the Unix ID and the SID of a domain user or group."""
-    known = run_job(session, _one(session, server), "id", account=_checked(account))
+    known = run_job(session.cluster, _one(session, server), "id", account=_checked(account))
     rows = [("ACCOUNT", "KIND", "ID", "SID"), [str(known[key]) for key in ("account", "kind", "id", "sid")]]
     return Screen(text=_table(rows), data=known)
 
@@ -145,7 +142,7 @@ def chown(session: Session, server: str, account: str, directory: str, mode: str
         raise UsageError(f"The mode {mode!r} is not an octal number, such as 2770.")
     bits = None if mode is None else int(mode, 8)
     owner = run_job(
-        session, described, "chown", account=_checked(account), directory=directory, mode=bits, create=create
+        session.cluster, described, "chown", account=_checked(account), directory=directory, mode=bits, create=create
     )
     role = "owner" if owner["kind"] == "user" else "group"
     return common.done(f"The {role} of {owner['directory']} is {owner['account']} ({owner['id']}).", owner)

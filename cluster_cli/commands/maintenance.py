@@ -9,6 +9,7 @@ from typing import Final
 from clussvc import api
 from clussvc.api.arguments import assigned
 from clussvc.compat import answers
+from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, moving
 from cluster_cli.commands.declaration import IGNORED, change, flag, option, together
@@ -105,7 +106,7 @@ def rebalance(session: Session) -> Screen:
         return replace(previewed, text=text, data={**previewed.data, **plan})
     progress, reason = moving.wait_until_online(session, [*dict.fromkeys((*targets, *dependents))], limit_s)
     if progress is WaitState.DONE:
-        rows = moving.rows_of(session, [*targets])
+        rows = waits.rows_of(session.cluster, [*targets])
         reason = next(filter(None, (moving.misplaced(row, target=targets[row["name"]]) for row in rows)), "")
         progress = WaitState.FAILED if reason else progress
     text = "\n".join(["Moved:" if progress is WaitState.DONE else "Requested moves:", *lines])

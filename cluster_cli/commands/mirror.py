@@ -11,14 +11,15 @@ from clussvc import api
 from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change
 from clussvc.model.resources.mirrors import format_size
+from clussvc.operations import mirror_creation as creation
 from cluster_cli.commands import common
-from cluster_cli.commands import mirror_creation as creation
 from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query
 from cluster_cli.commands.kinds import (
     GROUP,
     NODE,
     Word,
 )
+from cluster_cli.commands.mirror_creation import request_of
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState
 
@@ -120,14 +121,9 @@ def create(
 
     DISK is a blank device of both nodes, such as /dev/sdb, or NODE1=/dev/sdb,NODE2=/dev/sdc.
     """
-    session.require_level_2_release()
-    request = creation.MirrorRequest(
-        disks=disk, network=network or "", file_system=file_system or "ext4", mirror_id=id_ or ""
-    )
-    exists = any(each["name"].casefold() == group.casefold() for each in session.call(api.group.status()))
-    name, mount = creation.disk_name(session, group), mount or f"/srv/{group}"
-    changes = creation.changes_for(session, request, group=group, name=name, mount=mount)
-    session.change_many(changes if exists else [api.group.create(group, None), *changes])
+    request = request_of(session, disk, network=network or "", file_system=file_system or "ext4", mirror_id=id_ or "")
+    name, changes = creation.add_to_group(session.cluster, request, group, mount or "")
+    session.change_many(changes)
     if session.whatif:
         return common.done("")
     session.advise(f"Bring it online with: cluster group start {shlex.quote(group)}")
@@ -172,7 +168,11 @@ def replace_disk(session: Session, group: str, node: str, disk: str, network: st
     (kept,) = (each for each in mirror["nodes"] if each is not old)
     is_same_node = old["node"] == node
     (found,) = creation.check_disks(
-        session, {node: disk}, mirror_id=mirror["mirror_id"], needed_bytes=mirror["size_bytes"], network=network or ""
+        session.cluster,
+        {node: disk},
+        mirror_id=mirror["mirror_id"],
+        needed_bytes=mirror["size_bytes"],
+        network=network or "",
     )
     # While the disk is not mounted, a blank disk would stay in the set, and the second one could be replaced too.
     may_have_data = old["in_sync"] or (mirror["size_bytes"] and not kept["in_sync"])

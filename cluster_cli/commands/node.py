@@ -13,6 +13,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
+from clussvc.operations import waits
 from cluster_cli import commands, render
 from cluster_cli.commands import common, moving, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
@@ -151,7 +152,7 @@ def drain(session: Session, node: str | None) -> Screen:
         session.advise("The drain continues in the background. Repeat the command with --wait to wait for it.")
         return screen
     return replace(
-        screen, text=f"{screen.text}\n\n{tables.of(session, 'group', moving.rows_of(session, plan['moves']))}"
+        screen, text=f"{screen.text}\n\n{tables.of(session, 'group', waits.rows_of(session.cluster, plan['moves']))}"
     )
 
 
@@ -167,7 +168,7 @@ def _drain_outcome(
     if progress is not WaitState.DONE:
         return progress, reason
     source = common.single(session.call(api.node.status(name)))["name"]
-    rows = moving.rows_of(session, plan["moves"]) if plan["moves"] else []
+    rows = waits.rows_of(session.cluster, plan["moves"]) if plan["moves"] else []
     problems = [
         *(
             f"Group '{one['group']}' is still on {source}, because no other node is ready for it."

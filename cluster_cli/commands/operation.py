@@ -31,25 +31,42 @@ _NUMBER: Final = argument("number", Number("operation", 1))
 def perform(session: Session, start: Start, finished: Callable[[OperationRow], Screen]) -> Screen:
     """Preview an operation, have its risks confirmed, and run it. ``finished`` shows one that has succeeded."""
     if session.whatif or session.on_risk != "proceed":
-        planned = client.preview(session.client, start)
+        planned = plan_of(session, start)
         if session.whatif:
             return _preview(session, planned)
         session.accept_risks(planned["risks"])
         for warning in planned["warnings"]:
             session.print_warning(f"Warning: {warning}")
+    return _outcome(_follow(session, start, session.limit_s()), finished)
+
+
+def complete(session: Session, start: Start, *, limit_s: float | None = None, in_client: bool = False) -> OperationRow:
+    """Run an operation that the command has previewed and confirmed itself. Raises CommandFailed unless it succeeds."""
+    session.sent.append(Change(*start))
+    row = _follow(session, start, limit_s, in_client=in_client)
+    _require_no_error(row)
+    return row
+
+
+def plan_of(session: Session, start: Start) -> OperationPreview:
+    """Return what an operation would do. It is refused if its start would be."""
+    return client.preview(session.client, start)
+
+
+def _follow(session: Session, start: Start, limit_s: float | None, *, in_client: bool = False) -> OperationRow:
     session.begin_change()
     numbers: list[int] = []
     with _left_running(session, numbers):
-        row = client.perform(
+        return client.perform(
             session.client,
             start,
             reason=session.reason,
             request_id=session.request,
-            limit_s=session.limit_s(),
+            limit_s=limit_s,
+            in_client=in_client,
             show=session.progress,
             started=lambda started: numbers.append(started["number"]),
         )
-    return _outcome(row, finished)
 
 
 def _preview(session: Session, planned: OperationPreview) -> Screen:
@@ -69,11 +86,11 @@ def _left_running(session: Session, numbers: Sequence[int]) -> Iterator[None]:
     except (KeyboardInterrupt, ClusterError, CommandRefused):
         for number in numbers:
             session.request = ""  # The start is known to have taken effect.
-            session.print_warning(f"\n{_how_to_continue(number)}")
+            session.print_warning(f"\n{how_to_continue(number)}")
         raise
 
 
-def _how_to_continue(number: int) -> str:
+def how_to_continue(number: int) -> str:
     return (
         f"Operation {number} continues in the cluster. Follow it with 'cluster operation wait {number}', or roll it "
         f"back with 'cluster operation cancel {number}'."
@@ -83,11 +100,15 @@ def _how_to_continue(number: int) -> str:
 def _outcome(row: OperationRow, finished: Callable[[OperationRow], Screen]) -> Screen:
     if not row["ended"]:
         started = f"The {row['description']} runs as operation {row['number']}."
-        return Screen(text=started, data=row, status=STATUS_PENDING, failure=_how_to_continue(row["number"]))
+        return Screen(text=started, data=row, status=STATUS_PENDING, failure=how_to_continue(row["number"]))
+    _require_no_error(row)
+    return finished(row)
+
+
+def _require_no_error(row: OperationRow) -> None:
     if row["error"] is not None:
         message = f"{row['error']['message']} {row['left_behind']}".strip()
         raise CommandFailed(row["error"]["status"], message, row["error"]["code"])
-    return finished(row)
 
 
 @query("operation list")

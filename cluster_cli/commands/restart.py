@@ -6,13 +6,12 @@ from collections.abc import Callable
 from typing import Final
 
 from clussvc import api
-from clussvc.admin.operations import client
 from clussvc.api.owners import Owner
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, moving
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session, WaitState
+from cluster_cli.session import CommandFailed, Session
 
 WAIT_S: Final = 20.0
 """How long the restart of a failover group is awaited by default."""
@@ -38,7 +37,5 @@ def restart(session: Session, kind: str, name: str, node: str | None, table: Cal
     session.progress(f"Restarting {kind} '{name}'...\n")
     dependents = moving.online_dependents(session, [group])
     session.change(api.group.restart(name) if is_group else api.resource.restart(name))
-    with client.as_refusal():
-        cluster = client.cluster_of(session.client)
-        state, reason = waits.wait_until_restarted(cluster, group, row["node"], dependents, session.limit_s(WAIT_S))
-    return common.with_outcome(WaitState(state.value), reason, table())
+    outcome = waits.wait_until_restarted(session.cluster, group, row["node"], dependents, session.limit_s(WAIT_S))
+    return common.with_outcome(*outcome, table())

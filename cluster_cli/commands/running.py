@@ -17,7 +17,7 @@ STATUS_KILLED: Final = 1067
 """ERROR_PROCESS_ABORTED."""
 MARGIN_S: Final = 30.0
 """How much longer than their timeouts a command waits for deleted resources."""
-_DELETING: Final = ("delete", "apply", "undo")
+_DELETING: Final = ("delete", "apply", "undo", "delete_with_resources", "apply_in_steps", "undo_in_steps")
 _REMEDY: Final = (
     "Check the service's data and log. If it needs longer, raise PendingTimeout or a unit's TimeoutStopSec."
 )

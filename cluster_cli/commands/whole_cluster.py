@@ -43,8 +43,12 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
         message = "The answering node runs an earlier release; take all groups offline and stop each node instead."
         raise CommandFailed(50, message, "not-supported")
     limit_s = session.limit_s()
+    interruptions = _interruptions(session)
     if not session.whatif:
-        _confirm(session)
+        _confirm(session, interruptions)
+    if session.whatif or session.confirmed:
+        for interruption in interruptions:
+            session.print_warning(f"Warning: {interruption}")
     session.progress("Stopping all groups, then the cluster service on all nodes...")
     session.change(api.cluster.shut_down())
     try:
@@ -61,8 +65,19 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
     return common.done("The cluster has stopped. To start it, run on any node: cluster start --all")
 
 
-def _confirm(session: Session) -> None:
-    risk = "All groups and the cluster service on all nodes would stop."
+def _interruptions(session: Session) -> list[str]:
+    """Return a sentence for each running operation."""
+    rows = session.call(api.operation.list()) if session.level >= 3 else []
+    return [
+        f"Operation {row['number']} ({row['description']}) is running. The stop may make it fail; otherwise it "
+        "continues when the cluster starts."
+        for row in rows
+        if not row["ended"]
+    ]
+
+
+def _confirm(session: Session, interruptions: list[str]) -> None:
+    risk = " ".join(["All groups and the cluster service on all nodes would stop.", *interruptions])
     if session.on_risk == "warn" and not session.confirmed and (session.json or not impact.at_terminal()):
         raise CommandFailed(STATUS_CANCELLED, f"{risk} Nothing was changed; add /yes to do it.", "not-confirmed")
     if not session.confirmed:

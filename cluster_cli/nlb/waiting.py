@@ -8,14 +8,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from cluster_cli import impact
+from cluster_cli import commands, impact
 from cluster_cli.nlb.syntax import NlbInvocation
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session, WaitState
+from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session
 
 POLL_INTERVAL_S: Final = 0.4
 """Each poll queries all hosts."""
-INSTANCES_GONE_S: Final = 60.0
 _NOT_RUNNING: Final = ("stopped", "suspended", "disconnected", "down", "offline", "failed", "spare")
 
 
@@ -43,15 +42,9 @@ def delete(invocation: NlbInvocation, session: Session) -> Screen:
     name, group = plan["name"], plan["group"]
     if "yes" not in invocation.options:
         _confirm(session, plan)
-    # Going offline first respects DrainSeconds.
-    session.on_risk = "proceed"
-    session.change(api.group.offline(group) if whole_group else api.resource.offline(name))
-    session.wait(lambda: WaitState.DONE if _stopped(session, plan["resources"]) else WaitState.PENDING, None)
-    session.change(api.nlb.delete(name, whole_group))
+    commands.operation.complete(session, api.nlb.stop_and_delete(name, whole_group))
     lines = [f"Cluster {plan['cluster_ip']} was deleted, with these resources: {', '.join(plan['resources'])}."]
     if plan["deletes_group"]:
-        session.wait(lambda: _instances_gone(session, group), INSTANCES_GONE_S)
-        session.change(api.group.delete(group))
         lines.append(f"The group {group} was deleted.")
     elif plan["kept"]:
         lines.append(f"The group {group} remains, with: {', '.join(plan['kept'])}.")
@@ -83,7 +76,3 @@ def _stopped(session: Session, resources: Sequence[str]) -> bool:
     found = [one for name in resources for one in session.call(api.resource.status(name))]
     states = {each["state"] for one in found for each in one["instances"] or [one]}
     return states <= {"Offline", "Failed"}
-
-
-def _instances_gone(session: Session, group: str) -> WaitState:
-    return WaitState.PENDING if session.call(api.group.status(group))[0].get("instances") else WaitState.DONE

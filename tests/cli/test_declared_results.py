@@ -92,6 +92,7 @@ ARGUMENTS = {
     "PostgreSQL.describe": ("SQL",),
     "PostgreSQL.start_job": ("SQL", "NODE1", "0" * 8, "backup.check", "{}"),
     "FileServer.start_job": ("Samba", "NODE1", "0" * 8, "check", "{}"),
+    "FileServer.hold_password": ("NODE1", "0" * 8, ""),
     "Operation.show": (1,),
     "Operation.wait": (1,),
     "Operation.preview": (api.node.restart_service("NODE3"),),

@@ -20,6 +20,7 @@ WITHOUT_A_COMMAND = {
     "Cluster.next_status": "A long poll of the web console.",
     "Cluster.renew_certificate": "The client renews its certificate by itself.",
     "HttpApi.whoami": "It lets an HTTP client check its credential.",
+    "Mirror.create": "The command builds the same batch with the same code, which also works with release 0.3.0.",
     "Node.samples": "It feeds the charts of the web console.",
     "Insight.outages": "It feeds the timeline of the web console.",
     "Insight.shutdown_check": "It is part of 'node explain'.",

@@ -44,13 +44,13 @@ from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
 from clussvc.admin.fencing import Fenced
 from clussvc.admin.handlers.request_ids import bind_request
-from clussvc.admin.many import single_claim_refusal
+from clussvc.admin.many import DryRun, prepare, single_claim_refusal
 from clussvc.admin.redaction import redact_answer, redactor_of_call
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.views import dto
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.views.stored_output import without_printed_secrets
-from clussvc.api.requests import ChangeType, Declaration, Plain, QueryType, StartType
+from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryType, StartType
 from clussvc.api.signatures import argument_types
 from clussvc.codec import from_plain, to_plain
 from clussvc.global_update import updates
@@ -172,7 +172,9 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
                     request, args = self.request_id(args[0]), args[1:]
                 arguments = checked_arguments(declared, args, kwargs)
                 if request is not None:
-                    request = self.bound_request_id(request, declared.name, arguments)
+                    # The id is stored with a digest of these, against which a password could be guessed.
+                    digested = declared.storable(arguments) if isinstance(declared, StartType) else arguments
+                    request = self.bound_request_id(request, declared.name, digested)
                     if is_start:
                         return {"ok": method(self, request, arguments), "notes": []}
                     if request in self.config.recent:
@@ -418,6 +420,20 @@ class Handler:
         handler = self.kinds[object_](access, self.caller, self.kinds)
         handler.in_batch = True
         return getattr(handler, method)
+
+    def batch_of(self, changes: list[Change]) -> DeferredUpdate:
+        """Return the update that makes these changes atomically."""
+
+        def build(identifier: str) -> Update:
+            dry_run = DryRun(self.access)
+            batch = prepare(self.access, changes, identifier, self.change_method, dry_run)
+            if isinstance(batch, Report):
+                raise Refused(batch)
+            self.notes += dry_run.notes
+            self.types_checked = True
+            return batch
+
+        return DeferredUpdate(build)
 
     def catch_up(self) -> None:
         """Wait until this node has applied every change that any node has acknowledged so far."""

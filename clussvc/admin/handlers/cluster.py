@@ -16,7 +16,6 @@ from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answer
 from clussvc.admin.handlers.properties import common_changes_of, private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
-from clussvc.admin.many import DryRun, prepare
 from clussvc.admin.own_certificate import expiry_ms_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.admin.views import dto
@@ -295,16 +294,7 @@ class ClusterHandler(Handler):
 
     @makes(api.cluster.change_many)
     def change_many(self, changes: list[Change]) -> DeferredUpdate:
-        return DeferredUpdate(lambda identifier: self._batch(changes, identifier))
-
-    def _batch(self, changes: list[Change], identifier: str) -> Update:
-        dry_run = DryRun(self.access)
-        batch = prepare(self.access, changes, identifier, self.change_method, dry_run)
-        if isinstance(batch, Report):
-            raise Refused(batch)
-        self.notes += dry_run.notes
-        self.types_checked = True
-        return batch
+        return self.batch_of(changes)
 
     @answers(api.cluster.make_join_token)
     def make_join_token(self, node_name: str, valid_s: int) -> str:

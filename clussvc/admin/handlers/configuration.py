@@ -23,6 +23,7 @@ from clussvc.admin.restore.ignored_values import ignored_values
 from clussvc.admin.restore.missing_secrets import missing_secrets
 from clussvc.admin.restore.steps import steps_of
 from clussvc.admin.restore.undo import CannotUndo, last_change, state_without
+from clussvc.admin.restore.undoable_operations import spans
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.views import dto
 from clussvc.admin.wire import POLL_EVENTS_MAX
@@ -127,7 +128,8 @@ class ConfigurationHandler(Handler):
         found = last_change(own, self.author.who)
         if isinstance(found, Report):
             raise Refused(found)
-        return found
+        entry = next(entry for entry in own if entry.cursor == found)
+        return next((span.start for span in spans(self.access) if span.has(entry)), found)
 
     def _next_step(
         self, compare: Callable[[], list[Change]], digest: str, *, restores: bool, undone: int = 0
@@ -263,16 +265,22 @@ class ConfigurationHandler(Handler):
         first = cursor - cursor % RECORDS_PER_ENTRY_MAX
         since = [each for each in self._changes_since(first - 1, now.changes)[0] if each.record.number <= now.changes]
         since.reverse()
-        events = [each for each in since if each.cursor < first + RECORDS_PER_ENTRY_MAX]
+        span = next((span for span in spans(self.access) if span.start == cursor), None)
+        events = [each for each in since if (span.has(each) if span else each.cursor < first + RECORDS_PER_ENTRY_MAX)]
         try:
             named = self.access.history(after=cursor - 1, limit=1) if 0 < cursor < CURSOR_MAX else []
             if not named or named[0].cursor != cursor:
                 raise CannotUndo(cursor, [_NO_SUCH_EVENT])
+            if span and not span.operation.ended:
+                raise CannotUndo(cursor, [f"Operation {span.operation.number} is still running; cancel it first."])
             if not events:
                 raise CannotUndo(cursor, [f"It changed nothing that an export contains: {named[0].record.message}"])
+            since = [each for each in since if each.cursor >= events[0].cursor]
             if len(since) != now.changes - events[0].record.number + 1:
                 raise CannotUndo(cursor, ["This node's event history lacks some later changes; try another node."])
-            found = state_without(now, events, since[len(events) :], cursor=cursor, check=not resume)
+            own = {each.cursor for each in events}
+            later = [each for each in since if each.cursor not in own]
+            found = state_without(now, events, later, cursor=cursor, check=not resume)
             return *self._changes_to_state(found, desired_states=True), events
         except BadDocument as problem:
             raise Refused(CannotUndo(cursor, [f"The reason: {problem}."]).report) from problem

@@ -97,6 +97,10 @@ class FileServerHandler(Handler):
     def job(self, node: str, job_id: str) -> Plain:
         return self._ask(self.node(node).name, job_id)
 
+    @answers(api.file_server.hold_password)
+    def hold_password(self, node: str, key: str, password: str) -> None:
+        self._ask(self.node(node).name, key, password=password)
+
     def _ask(self, node: str, job_id: str, **more: Any) -> Plain:
         if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
             raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))

@@ -1,13 +1,14 @@
-"""The API object Mirror: the state of mirrored disks, and the check of a disk before it is used for one."""
+"""The API object Mirror: the state of mirrored disks, the check of a disk, and the creation of a mirror."""
 
 from __future__ import annotations
 
 import ipaddress
+import secrets
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
-from clussvc.admin.handlers.base import Handler, Refused, answers
-from clussvc.api.requests import encoded
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.api.requests import Change, encoded, plain
 from clussvc.health.mirrors import mirrors
 from clussvc.model import reports
 from clussvc.model.messages import Message, Suggestion
@@ -79,3 +80,32 @@ class MirrorHandler(Handler):
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
         checked = {key: answer[key] for key in ("problems", "size_bytes", "has_data", "address")}
         return cast("DiskCheck", {"node": name, **checked})
+
+    @makes(api.mirror.create)
+    def create(
+        self,
+        group: str,
+        disks: dict[str, str],
+        network: str = "",
+        mount: str = "",
+        file_system: str = "ext4",
+        mirror_id: str = "",
+    ) -> DeferredUpdate:
+        from clussvc.admin.operations.in_service import HandlerConnection
+        from clussvc.operations.cluster import Cluster, Failed
+        from clussvc.operations.mirror_creation import MirrorRequest, add_to_group
+
+        request = MirrorRequest(
+            disks=disks,
+            network=network,
+            file_system=file_system,
+            mirror_id=mirror_id,
+            random_hex=secrets.token_hex,
+            note=self.notes.append,
+        )
+        cluster = Cluster(HandlerConnection(self.access, self.caller, self.kinds))
+        try:
+            _, changes = add_to_group(cluster, request, group, mount)
+        except Failed as failed:
+            raise Refused(failed.report) from None
+        return self.batch_of([Change(*plain(change)) for change in changes])

@@ -18,7 +18,8 @@ from clussvc.admin.operations.in_client import RECONNECT_S, ClientConnection, Cl
 from clussvc.api.requests import Plain, Start, StartType, declaration_of, plain
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.operations import planning
-from clussvc.operations.cluster import Cluster, Failed
+from clussvc.operations.arguments import PACKED_BYTES_MAX, pack
+from clussvc.operations.cluster import Failed
 from clussvc.operations.rows import operation_row
 
 if TYPE_CHECKING:
@@ -36,21 +37,22 @@ def perform(
     reason: str = "",
     request_id: str | None = None,
     limit_s: float | None = None,
+    in_client: bool = False,
     show: Callable[[str], None] = lambda _: None,
     started: Callable[[OperationRow], None] = lambda _: None,
 ) -> OperationRow:
     """Start an operation, pass its progress sentences to ``show``, and return it when it ends or after ``limit_s``.
 
     ``started`` is called once the service has the operation. It then continues whatever happens to this process. Below
-    functional level 3, this process runs the steps instead, and returns only at their end.
+    functional level 3, or with ``in_client``, this process runs the steps instead, and returns only at their end.
     """
     version = client.send(api.cluster.version())
-    if version.get("level", 0) >= OPERATIONS_LEVEL:
+    if version.get("level", 0) >= OPERATIONS_LEVEL and not in_client:
         row = client.send(start, request_id=request_id, reason=reason)
         started(row)
         return follow(client, row, limit_s=limit_s, show=show)
     with as_refusal():
-        operation = planning.new_operation(ClientConnection(client), *_parts(start), lambda _: None)
+        operation = planning.new_operation(ClientConnection(client), *_parts(start), lambda _: None, in_client=True)
     reason = (reason or operation.description) if "level" in version else ""
     return operation_row(ClientDriver(client, operation, reason, show).run())
 
@@ -87,9 +89,9 @@ def follow(
         row = latest if latest["version"] >= row["version"] else row
 
 
-def cluster_of(client: ClusterClient) -> Cluster:
-    """Return the port for :mod:`clussvc.operations.waits`. Use it inside :func:`as_refusal`."""
-    return Cluster(ClientConnection(client))
+def fits_into_log(start: Start) -> bool:
+    """Return whether the service can store the arguments of a start."""
+    return len(pack(_parts(start)[1])) <= PACKED_BYTES_MAX
 
 
 @contextlib.contextmanager

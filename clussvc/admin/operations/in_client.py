@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import signal
 import threading
 import time
@@ -43,6 +44,10 @@ class ClientConnection:
     def sleep(self, seconds: float) -> None:
         """Pause."""
         time.sleep(seconds)
+
+    def new_id(self) -> str:
+        """Return 24 random hexadecimal digits."""
+        return os.urandom(12).hex()
 
     def _send(self, request: Any, repeat_after: tuple[str, ...], **options: Any) -> Any:
         while True:

@@ -48,6 +48,10 @@ class HandlerConnection:
         """Pause."""
         time.sleep(seconds)
 
+    def new_id(self) -> str:
+        """Return 24 random hexadecimal digits."""
+        return os.urandom(12).hex()
+
     def require_free(self, lock: Lock) -> None:
         """Raise Failed if a running operation has the lock."""
         if refusal := lock_refusal(self._access.config(), [lock]):
@@ -98,10 +102,11 @@ class ServiceDriver(HandlerConnection):
             if refusal is not None:
                 raise Cancelled if refusal.code == CANCELLED else Interrupted
             return
-        reason = self._operation.author.why or f"operation {self._operation.number}"
         self._next_progress = progress
         try:
-            self._invoke(change, (os.urandom(12).hex(), *change.args), {**change.kwargs, "reason": reason})
+            self._invoke(
+                change, (os.urandom(12).hex(), *change.args), {**change.kwargs, "reason": self._operation.reason}
+            )
         finally:
             self._next_progress = None
 

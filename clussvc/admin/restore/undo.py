@@ -1,7 +1,7 @@
 """Undo of a single change: reverts what one command changed, and keeps everything that was changed since.
 
-A change is one entry of the Raft log, which may have several events. Its objects are followed through later renames. A
-value is reverted only if it still is what the change made it. Dependencies, possible owners and checkpoints are sets,
+A change is one entry of the Raft log, or the entries of one operation. Its objects are followed through later renames.
+A value is reverted only if it still is what the change made it. Dependencies, possible owners and checkpoints are sets,
 so only the members that the change added or removed are reverted. Anything else that a later change has built on is a
 conflict, and nothing is undone.
 """
@@ -100,7 +100,8 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
     commands = [
         each
         for each in own
-        if not each.record.name.startswith("audit.") and each.cursor // RECORDS_PER_ENTRY_MAX in effective
+        if not each.record.name.startswith(("audit.", "operation."))
+        and each.cursor // RECORDS_PER_ENTRY_MAX in effective
     ]
     entry = commands[-1].cursor // RECORDS_PER_ENTRY_MAX if commands else 0
     events = [each for each in commands if each.cursor // RECORDS_PER_ENTRY_MAX == entry]
@@ -122,7 +123,7 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
 def state_without(
     config: Config, change: Sequence[HistoryEntry], later: Sequence[HistoryEntry], *, cursor: int, check: bool = True
 ) -> EarlierState:
-    """Return the values that undo the events ``change``. ``later`` are all changes since, oldest first.
+    """Return the values that undo the events ``change``. ``later`` are all other changes since the first of them.
 
     Raises CannotUndo. Conflicts are ignored unless ``check`` is set, since the first steps of a large undo look like
     later changes. ``cursor`` is the event that the administrator has named.
@@ -151,8 +152,9 @@ def state_without(
 def _follow(change: Sequence[HistoryEntry], later: Sequence[HistoryEntry]) -> list[_Touched]:
     """Combine the values of the change by object, and note the later changes of these objects."""
     touched: dict[Key, _Touched] = {}
-    for entry in (*change, *later):
-        own = entry.cursor <= change[-1].cursor
+    cursors = {entry.cursor for entry in change}
+    for entry in sorted((*change, *later), key=lambda entry: entry.cursor):
+        own = entry.cursor in cursors
         for value in entry.record.changes:
             key = value.kind, value.object
             if value.name in NAME_PROPERTIES and None not in (value.old, value.new):

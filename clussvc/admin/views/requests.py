@@ -20,6 +20,8 @@ _VERBS: Final = {
     "drain_avoiding": "drain",
     "enable": "enable",
     "disable": "disable",
+    "delete_with_resources": "delete",
+    "stop_and_delete": "delete",
     "rolling_restart": "restart",
     "restart_service": "restart the service of",
     "force_leader": "promote",

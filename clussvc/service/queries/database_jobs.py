@@ -19,6 +19,7 @@ from typing import Any, Final
 from clussvc.linux.process.tree import started_at
 from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.ports import ClusterAccess
+from clussvc.service.queries import held_passwords
 
 KEPT_S: Final = 3_600
 """How long the outcome of a job remains available."""
@@ -26,13 +27,22 @@ _STARTING: Final = threading.Lock()
 
 
 def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the ``state`` of the job ``id``. With ``start``, first start it unless that has been done."""
+    """Return the ``state`` of the job ``id``. With ``start``, first start it unless that has been done.
+
+    With ``password``, only hold that under the ``id``.
+    """
     assert question["id"].isalnum()
+    if "password" in question:
+        held_passwords.hold(question["id"], question["password"])
+        return {"state": {}}
     path = run / "database-jobs" / f"{question['id']}.json"
     with _STARTING:
         if "start" in question and not path.with_suffix(".pid").exists():
             kind = "domain" if question.get("topic") == DOMAIN_JOB_TOPIC else "database"
-            _start(path, f"clussvc.service.{kind}_job_main", question["start"])
+            request = held_passwords.with_password(question["start"])
+            if request is None:
+                return {"state": held_passwords.LOST}
+            _start(path, f"clussvc.service.{kind}_job_main", request)
     running = _is_running(path)
     state = json.loads(path.read_text()) if path.exists() else {"progress": ""}
     if "progress" in state and not running:

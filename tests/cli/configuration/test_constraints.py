@@ -127,10 +127,16 @@ def test_a_rolling_restart_ends_when_a_dependent_does_not_return(shop):
     add_parallel(shop, "POOL")
     add_parallel(shop, "FRONT")
     shop("group FRONT /adddep:POOL /local", "group POOL /restart")
-    shop.access.executed.clear()
-    shop.access.failing = {"FRONT1#1", "FRONT1#2", "FRONT1#3"}
+    restarts, execute = [], shop.access.execute
+
+    def fail_after_a_restart(update, **options):
+        restarts.extend(part for part in getattr(update, "updates", ()) if isinstance(part, RestartResources))
+        shop.access.failing = {"FRONT1#1", "FRONT1#2", "FRONT1#3"} if restarts else set()
+        return execute(update, **options)
+
+    shop.access.execute = fail_after_a_restart
     assert "remaining instances were not restarted" in shop("group POOL /restart /wait:0", status=5038 & 0xFF)
-    assert 1 == sum(isinstance(update, RestartResources) for update, _ in shop.access.executed)
+    assert 1 == len(restarts)
 
 
 def test_a_dependent_does_not_start_a_database_that_is_being_restored(cluster):

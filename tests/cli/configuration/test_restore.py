@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 
 import pytest
 
-from clussvc import api
 from clussvc.admin.client import CommandRefused, connect
+from clussvc.admin.operations.in_service import ServiceDriver
 from clussvc.admin.server import AdminServer
+from clussvc.global_update.updates import DeleteGroup
 from clussvc.setup.backup import KEYS, Backup, pack_backup
 from cluster_cli import documents
 from cluster_cli.history_time import locate
 from cluster_cli.main import execute
-from cluster_cli.session import Session
 from tests.cli.fake_access import FakeAccess
 
 APPLICATION = '/type:"Generic Application" /priv CommandLine=/bin/true'
@@ -163,6 +164,15 @@ def test_steps_are_split_by_size(cluster):
     assert all(map(cluster.group, groups))
 
 
+def test_the_client_applies_a_document_that_is_too_large_for_an_operation(cluster):
+    groups = {f"G{number}": {"Parameters": {"Text": f"x{os.urandom(25_000).hex()}"}} for number in range(12)}
+
+    assert "makes the steps itself" in cluster(f"/apply:{cluster.file(documents.to_yaml({'groups': groups}))} /yes")
+
+    assert all(map(cluster.group, groups))
+    assert not cluster.access.config().operations
+
+
 def test_a_parallel_group_is_removed(cluster):
     backup = cluster.backup()
     cluster("group PAR /create /prop GroupType=parallel", f"res P /create /group:PAR {APPLICATION}", "group PAR /on")
@@ -175,14 +185,14 @@ def test_a_parallel_group_is_removed(cluster):
 
 def test_a_failure_after_the_first_step_reports_the_completed_steps(cluster, monkeypatch):
     path = cluster.file(documents.to_yaml({"groups": {f"G{number}": {} for number in range(501)}}))
-    change = Session.change
+    commit = ServiceDriver.commit
 
-    def with_a_rival(session, *args):
-        if cluster.group("G0"):
-            change(session, api.group.delete("G0"))
-        change(session, *args)
+    def with_a_rival(driver, progress, change=None):
+        if change and cluster.group("G0"):
+            cluster.access.execute(DeleteGroup(group=cluster.group("G0").id))
+        commit(driver, progress, change)
 
-    monkeypatch.setattr(Session, "change", with_a_rival)
+    monkeypatch.setattr(ServiceDriver, "commit", with_a_rival)
     output = cluster(f"/apply:{path} /yes", status=5023 & 0xFF)
 
     assert "1 of 2 steps are done" in output

@@ -140,6 +140,32 @@ def test_an_undo_of_several_steps_does_not_conflict_with_itself(shop, monkeypatc
     assert shop("events /kind:cluster.undo").count("was undone") == 1
 
 
+@pytest.mark.parametrize("reason", ["", "/reason:CHG-1"])
+def test_undo_last_reverts_all_steps_of_an_apply(shop, monkeypatch, reason):
+    shop(f"group SPARE /prop Description=earlier {reason}")
+    before = document_of(shop.access.config())
+    monkeypatch.setattr(steps, "CHANGES_MAX", 2)
+    shop(f"/apply:{shop.file('groups: {}')} /prune /yes {reason}")
+    assert shop.access.config().operations
+
+    shop("/undo:last /yes")
+
+    assert before == document_of(shop.access.config())
+    assert "was an undo" in shop("/undo:last", status=CONFLICT)
+
+
+def test_undoing_the_start_of_a_deletion_reverts_its_steps_and_no_later_change(shop):
+    shop("group PAR /create /prop GroupType=parallel", f"res P /create /group:PAR {APPLICATION}", "group PAR /on")
+    shop("group PAR /delete /withresources /yes /reason:CHG-1")
+    start = shop.access.history(after=0, limit=1, only=Selection(kind="operation.started"))[0].cursor
+    shop("group SPARE /prop Description=later /reason:CHG-1")
+
+    shop(f"/undo:{start} /yes")
+
+    assert shop.resource("P").group == shop.group("PAR").id
+    assert shop.group("SPARE").description == "later"
+
+
 def test_secrets_are_neither_guessed_nor_revealed(shop):
     marked = made(shop, "res APP /priv CurrentDirectory=/first /secret:CurrentDirectory")
     changed = made(shop, "res APP /priv CurrentDirectory=/second")

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import click.testing
 import pytest
 
+from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
 from clussvc.global_update.apply.replicas.outdated_history import await_positions
 from clussvc.global_update.updates import ReportReplicaStatus
@@ -217,3 +218,28 @@ def test_the_last_report_of_a_node_that_is_down_is_not_shown_as_current(run, acc
 
     assert "The replica on NODE1 is in sync." in notes
     assert "The replica on NODE2 does not report, because that node is down." in notes
+
+
+def test_creation_and_replacement_are_one_log_entry_each_and_need_no_client_afterwards(run, access):
+    run(f"mirror create FILES {DISKS}")
+    assert len(access.executed) == 1
+    assert "Online" in run("group show 'FILES Mirror'")
+    run("group start FILES --on NODE1")
+    access.report_in_sync("FILES Disk", "NODE1")
+    access.executed.clear()
+
+    run("mirror replace FILES NODE3 /dev/sdx")
+
+    assert len(access.executed) == 1
+    (mirror,) = json.loads(run("mirror show FILES -o json"))
+    assert all(end["instance"] for end in mirror["nodes"])
+
+
+def test_a_program_creates_a_mirror_with_one_request(run, tmp_path):
+    with connect(socket_path=str(tmp_path / "s")) as client:
+        with pytest.raises(CommandRefused, match="each of two nodes"):
+            client.change("Mirror", "create", "FILES", {"NODE1": "/dev/sdb", "node1": "/dev/sdc"})
+        client.change("Mirror", "create", "FILES", {"node1": "/dev/sdb", "NODE2": "/dev/sdc"})
+
+    (mirror,) = json.loads(run("mirror show FILES -o json"))
+    assert [(end["node"], end["disk"]) for end in mirror["nodes"]] == [("NODE1", "/dev/sdb"), ("NODE2", "/dev/sdc")]

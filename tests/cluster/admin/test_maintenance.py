@@ -2,8 +2,12 @@
 
 import os
 import signal
+import subprocess
+import sys
 from dataclasses import replace
 
+from clussvc import api
+from clussvc.admin.client import connect
 from clussvc.setup.backup import pack_backup, read_backup
 from cluster_cli.lab.cluster import GROUP, WORKER, run_cli
 from cluster_cli.lab.lab import eventually
@@ -102,6 +106,24 @@ def test_key_rotation_disturbs_no_node_or_resource(cluster):
     eventually(lambda: "service on NODE1 exited" in second.log.read_text()[known:], "the last will is accepted")
     refused = run_cli(second.socket, ["/rotatekeys", "/whatif"])
     assert "5037" in refused.stderr and "NODE1: it " in refused.stderr
+
+
+def test_a_killed_restart_command_leaves_the_timing_as_it_was(cluster):
+    first, second = cluster.lab[1], cluster.lab[2]
+    words = [sys.executable, "-m", "cluster_cli.main", "node", "restart", "NODE1", "--socket", str(second.socket)]
+    with ahead_of_other_tests(first.service()), connect(socket_path=str(second.socket)) as client:
+
+        def profile():
+            return next(row["value"] for row in client.send(api.cluster.properties()) if row["name"] == "TimingProfile")
+
+        with subprocess.Popen(words, stdout=subprocess.DEVNULL) as command:
+            eventually(lambda: profile() == "wan", "the lease is lengthened")
+            command.kill()
+        eventually(lambda: client.send(api.operation.list())[-1]["ended"], "the operation ends")
+
+        assert command.returncode == -signal.SIGKILL
+        assert (client.send(api.operation.list())[-1]["status"], profile()) == ("succeeded", LONG_LEASE)
+    restore_timing(cluster)
 
 
 def test_an_in_place_restart_keeps_resources_running(cluster):

@@ -143,5 +143,12 @@ def test_the_whole_cluster_stops_cleanly_and_starts_as_it_was(directory):
 
         sh("cluster SHOP /shutdown /yes")
         wait_until(no_service, "all services have exited again")
-        assert "/nodes:HOST" in sh("cluster SHOP /startup", code=None)
+        assert "name them with /nodes" in sh("cluster SHOP /startup", code=None)
         assert sh("cluster SHOP /startup /nodes:NODE1,NODE2,NODE3").count(" Up") == 3
+
+        # The shutdown is one log entry, which the nodes carry out without its client.
+        wait_until(lambda: "Online" in sh("cluster group SLOW", lab[2]), "the group runs once more")
+        new_calls(directory)
+        assert "has not stopped" in sh("cluster stop --all --force --no-wait", lab[1], code=None)
+        wait_until(no_service, "all services have exited by themselves")
+        assert new_calls(directory) == ["stop Slow red"]

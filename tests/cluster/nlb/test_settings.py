@@ -97,7 +97,7 @@ def test_the_advised_steps_keep_the_farm_serving(farm: Farm, name: str) -> None:
         address = farm.health(node)["cluster_ip"]
         changed = node.cluster("res", FARM, "/priv", *shlex.split(change))
         assert changed.returncode == 0, changed.stderr
-        assert (name in RESTART_PROPERTIES) == ("/restart" in changed.stderr)
+        assert (name in RESTART_PROPERTIES) == ("cluster resource restart FARM" in changed.stderr)
         if name in RESTART_PROPERTIES:
             wait_served(farm, address, hosts)
             together = change.partition("=")[0] in AGREED_PROPERTIES

@@ -2,9 +2,11 @@
 
 from clussvc import api
 from clussvc.api.arguments import assigned
-from clussvc.global_update.updates import Batch, RestartResources
+from clussvc.global_update.updates import Batch, RestartResources, SetResourceWarning
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess
 from tests.operations.harness import Scenario, prepared_access
+from tests.operations.scenarios.deletion import create_farm
 
 
 class ParallelGroup(Scenario):
@@ -61,3 +63,24 @@ def _create_database(access, cluster):
     cluster("group", "SQL", "/create", "/node:NODE1", "/template:postgresql-ha", "address=192.0.2.50/24")
     cluster("group", "SQL", "/online")
     access.report_in_sync("SQL Primary", "NODE1", "NODE2", "NODE3")
+
+
+class JointFarm(ParallelGroup):
+    """The hosts must agree on a changed setting, so they restart in one change."""
+
+    group = "FARM"
+
+    def __init__(self):
+        Scenario.__init__(self, prepared_access(create_farm))
+        self.send(api.resource.set_private("FARM", [assigned("OperationMode", "igmp")], []))
+        config, text = self.access.config(), f"{RESTART_PENDING_PREFIX}OperationMode"
+        for host in (resource for resource in config.resources.values() if resource.instance_of is not None):
+            node = config.groups[host.group].owned
+            self.access.execute(SetResourceWarning(resource=host.id, node=node, key=RESTART_PENDING_KEY, text=text))
+
+    def start(self):
+        return api.resource.rolling_restart("FARM")
+
+    def check(self, row):
+        super().check(row)
+        assert row["steps"] == ["restart_together"]
