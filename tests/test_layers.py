@@ -101,7 +101,6 @@ WORKS_WITHOUT_A_SERVICE = {
         "clussvc.resources.types.shares.smb_conf",
         "clussvc.resources.types.shares.nfs.access",
     ),
-    "cluster_cli.postgresql.repository": ("clussvc.resources.types.postgresql.backup.pgbackrest",),
     "cluster_cli.lab": ("clussvc.linux.process.cgroups", "clussvc.linux.host.distribution"),
 }
 """Further imports. Commands validate future nodes and read backups locally. The import of a file server checks names

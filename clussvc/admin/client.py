@@ -358,6 +358,17 @@ class ClusterClient:
             return self.change(object_, method, *args, request=request_id, **kwargs)
         return self.call(object_, method, *args, **kwargs)
 
+    @contextlib.contextmanager
+    def call_timeout(self, seconds: float) -> Iterator[None]:
+        """Use another timeout for the calls in this context."""
+        usual_s, self._call_timeout_s = self._call_timeout_s, seconds
+        self.close()
+        try:
+            yield
+        finally:
+            self._call_timeout_s = usual_s
+            self.close()
+
     def call(self, object_: str, method: str, *args: Any, **kwargs: Any) -> Any:
         """Run a query. It is retried once if an idle connection turns out to be lost.
 

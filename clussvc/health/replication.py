@@ -214,7 +214,7 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
         is_online = service.primary.state is ResourceState.ONLINE
         if service.is_postgresql:
             group = config.groups[service.primary.group].name
-            yield from unfinished_operations(group, service.properties, is_online=is_online)
+            yield from unfinished_operations(config, group, service.properties, is_online=is_online)
         if not is_online or service.is_standby_cluster:
             continue
         yield from _blocked_commits(config, service)

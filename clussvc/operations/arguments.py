@@ -49,8 +49,11 @@ def public(declared: StartType[Any], arguments: Plain) -> str:
 
 
 def redactor_of(declared: StartType[Any], arguments: Plain) -> Redactor:
-    """Return a redactor for the secret arguments that are texts."""
-    return Redactor(arguments[name] for name in declared.secret if isinstance(arguments[name], str))
+    """Return a redactor for the secret arguments that are texts, or lists of NAME=VALUE."""
+    values = [arguments[name] for name in declared.secret]
+    entries = [entry for value in values if isinstance(value, list) for entry in value if isinstance(entry, str)]
+    texts = [value for value in values if isinstance(value, str)]
+    return Redactor([*texts, *(entry.partition("=")[2] for entry in entries)])
 
 
 def require_size(what: str, size: int, limit: int) -> None:

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc import api
+from clussvc.model.operations import OPERATIONS_LEVEL, Lock
 from clussvc.model.user_input import units
+from clussvc.operations.kinds.postgresql.data_exchange import STAGED, node_states
+from clussvc.operations.kinds.postgresql.database import refuse_during_upgrade
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import (
     GROUP,
@@ -12,7 +16,6 @@ from cluster_cli.commands.kinds import (
     TEXT,
 )
 from cluster_cli.output import terminal
-from cluster_cli.postgresql.data_exchange import STAGED, node_states, refuse_during_upgrade
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.render import Screen, printable
 from cluster_cli.session import Session
@@ -39,7 +42,7 @@ def kept(session: Session, group: str) -> Screen:
 def discard(session: Session, group: str, label: str, node: str | None) -> Screen:
     """Delete kept data permanently."""
     database = Database(session, group)
-    refuse_during_upgrade(database)
+    _refuse_during_operation(database)
     holders = [each["node"] for each in _sets(database) if each["label"] == label]
     nodes = [each for each in holders if not node or each == database.node(node)["name"]]
     if not nodes:
@@ -55,6 +58,16 @@ def discard(session: Session, group: str, label: str, node: str | None) -> Scree
             database.job(each, "restore.discard", label=label)
         text = f"{label} was deleted on {', '.join(nodes)}."
     return Screen(text=printable(text), data={"label": label, "nodes": nodes})
+
+
+def _refuse_during_operation(database: Database) -> None:
+    """Fail while an operation or an unfinished upgrade may need the kept data."""
+    session, lock = database.session, str(Lock("group", database.group))
+    for row in session.call(api.operation.list()) if session.level >= OPERATIONS_LEVEL else ():
+        if not row["ended"] and lock in row["locks"]:
+            problem = f"Operation {row['number']} ({row['description']}) may need the kept data of {database.group}"
+            raise failure(f"{problem}. Wait for it or cancel it.", "operation-conflict")
+    refuse_during_upgrade(database)
 
 
 def _sets(database: Database) -> list[dict[str, Any]]:

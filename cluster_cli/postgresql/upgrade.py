@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, Final, cast
 
-from cluster_cli import commands
+from clussvc import api
 from cluster_cli.commands.declaration import argument, change, flag, option
 from cluster_cli.commands.kinds import (
     GROUP,
@@ -15,12 +16,12 @@ from cluster_cli.commands.kinds import (
 )
 from cluster_cli.output import terminal
 from cluster_cli.postgresql import procedure
-from cluster_cli.postgresql.database import Database, failure
-from cluster_cli.postgresql.major_upgrade import MajorUpgrade, check_replicas
-from cluster_cli.postgresql.procedure import Findings
+from cluster_cli.postgresql.database import Database
 from cluster_cli.render import Screen
-from cluster_cli.session import Session, UsageError
+from cluster_cli.session import STATUS_PENDING, Session, UsageError
 
+STEP_S: Final = 300.0
+"""How long the restart of each server may take, unless the user waits longer."""
 _PROGRAMS: Final = option("--programs", NodePath("directory"), "The directory of the new programs on every node.")
 
 
@@ -33,44 +34,17 @@ def update(session: Session, group: str, programs: str | None) -> Screen:
     The replicas restart first, one at a time, and the primary after one switchover. --dry-run shows the running and
     the installed versions.
     """
-    database, findings = Database(session, group), Findings()
-    running, primary = check_replicas(database, findings), database.primary_node
-    present = str(database.properties().get("ProgramFolder") or "")
-    wanted = programs or present
-
-    def versions() -> list[dict[str, Any]]:
-        return [database.job(node, "upgrade.inspect_versions", programs=wanted) for node in running]
-
-    rows = versions()
-    order = sorted((each["node"] for each in rows if each["outdated"]), key=lambda node: node == primary)
-    facts = database.job(primary, "upgrade.inspect_primary") if order else {}
-    for node in order:
-        findings.ask(node, lambda on: database.job(on, "upgrade.check_programs", programs=wanted, primary=facts))
-    if len({each["installed"] for each in rows}) > 1:
-        installed = ", ".join(f"{each['node']} has {each['installed']}" for each in rows)
-        findings.add(database.group, {"risks": [f"the installed versions differ: {installed}. Update all nodes first"]})
-    if primary in order and not any(each["in_sync"] for each in database.nodes if each["name"] != primary):
-        findings.add(primary, {"problems": ["no replica is in sync to take over. Wait for one, or stop and start all"]})
-    steps = f"{', '.join(order)}, with {'one' if primary in order else 'no'} switchover."
-    current = "All servers run the installed version."
-    plan = [*_table(database, rows), f"Would restart {steps}" if order else current]
-    if report := findings.verdict(session, plan, {"nodes": rows, "restarts": order}):
-        return report
-    if wanted != present:
-        procedure.set_property(database, "ProgramFolder", wanted)
-    session.on_risk = "proceed"
-    for node in order:
-        if (screen := commands.group.restart(session, database.replica_group, node)).status:
-            return screen
-    database.refresh()
-    rows = versions() if order else rows
-    text = "\n".join([*_table(database, rows), f"Restarted {steps}" if order else current])
-    return Screen(text=text, data={"nodes": rows, "restarts": order})
-
-
-def _table(database: Database, rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    cells = [(each["node"], database.node(each["node"])["role"], each["running"], each["installed"]) for each in rows]
-    return terminal.table(("NODE", "ROLE", "RUNNING", "INSTALLED"), cells, database.session.paint)
+    limit_s = session.limit_s(STEP_S)
+    step_s = None if limit_s is None else max(limit_s, STEP_S)
+    screen = procedure.perform(session, api.postgresql.update(group, programs or "", step_s), has_limit=True)
+    if screen.status == STATUS_PENDING:
+        return screen
+    database, data = Database(session, group), cast("Mapping[str, Any]", screen.data)
+    cells = [
+        (row["node"], database.node(row["node"])["role"], row["running"], row["installed"]) for row in data["nodes"]
+    ]
+    table = terminal.table(("NODE", "ROLE", "RUNNING", "INSTALLED"), cells, session.paint)
+    return replace(screen, text="\n".join([*table, screen.text]))
 
 
 @change("postgresql upgrade")
@@ -85,12 +59,12 @@ def upgrade(
     """Upgrade to a new major version with pg_upgrade.
 
     All nodes are checked while the database runs; --dry-run does only that. The database is down while pg_upgrade
-    copies it, and the old data are kept. If interrupted, repeat it.
+    copies it, and the old data are kept.
     """
     if rollback == (to is not None) or (programs if rollback else node):
         raise UsageError("Give either --to VERSION [--programs DIRECTORY] or --rollback [--node NODE].")
-    database = Database(session, group)
-    if database.properties().get("Standby"):
-        raise failure(f"{database.group} is a standby cluster, which must have its source's version. Promote it first.")
-    operation = MajorUpgrade(database)
-    return operation.roll_back(node) if rollback else operation.upgrade(str(to), programs or "")
+    if to is None:
+        start = api.postgresql.roll_back_upgrade(group, node)
+    else:
+        start = api.postgresql.upgrade(group, to, programs or "", session.force)
+    return procedure.perform(session, start, has_limit=True)

@@ -86,6 +86,10 @@ class World:
 class Scenario(World):
     """A cluster that is prepared for one operation. Subclasses prepare it in ``__init__``."""
 
+    def only_reads(self, query):
+        """Return whether a query has no effect. The point after it is then skipped, since it equals the one before."""
+        return False
+
     def start(self):
         """Return the start request."""
         raise NotImplementedError
@@ -103,6 +107,8 @@ class ObservedDriver(ServiceDriver):
         self.at_point = lambda driver, is_before: None
         self.is_blind = False
         """It does not notice that it was deposed, so only the replicated log can stop it."""
+        self.last_query = None
+        """The previous request, if that was a query."""
         self._now_s, self._requests = 0.0, 0
 
     def now_s(self):
@@ -124,6 +130,7 @@ class ObservedDriver(ServiceDriver):
         self._requests += 1
         assert self._requests < REQUESTS_MAX, "the operation spins"
         self.at_point(self, True)
+        self.last_query = arguments[0] if isinstance(arguments[0], Query) else None
         result = request(*arguments)
         self.at_point(self, False)
         return result
@@ -165,6 +172,8 @@ def run_with_fault(scenario, fault=None, point=-1):
     world.violation, points = "", itertools.count()
 
     def at_point(driver, is_before):
+        if driver.last_query and world.only_reads(driver.last_query):
+            return
         # The point after one request is also the point before the next one.
         if (is_before or driver._operation.ended) and next(points) == point:
             fault(world, driver)

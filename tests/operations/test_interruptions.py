@@ -28,12 +28,19 @@ def test_every_kind_has_a_scenario():
     assert {declaration_of(scenario().start()).name for scenario in SCENARIOS} == kinds
 
 
-@pytest.mark.parametrize("fault", FAULTS)
-@pytest.mark.parametrize("scenario", SCENARIOS)
+@pytest.mark.parametrize(
+    ("scenario", "fault"),
+    [(scenario, fault) for scenario in SCENARIOS for fault in getattr(scenario, "faults", FAULTS)],
+)
 def test_an_operation_survives_a_fault_at_every_request(scenario, fault):
     _, points = run_with_fault(scenario)
 
-    statuses = {run_with_fault(scenario, fault, point)[0]["status"] for point in range(points)}
+    statuses = set()
+    for point in range(points):
+        row, _ = run_with_fault(scenario, fault, point)
+        statuses.add(row["status"])
+        if fault is cancel and not row["cancelled_by"]:
+            break  # All later cancellations are refused as well.
 
     assert "succeeded" in statuses
     assert "cancelled" in statuses or fault is not cancel or getattr(scenario, "is_irreversible", False)

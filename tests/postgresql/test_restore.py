@@ -9,6 +9,7 @@ from cluster_cli.lab.lab import NETWORK, eventually
 from tests.lab.commit_client import as_postgres
 from tests.lab.replicated_database import MOUNT_POINT
 from tests.postgresql.backup_site import needs_pgbackrest, running_site
+from tests.postgresql.interruptions import run_one_step
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.xdist_group("restore"), needs_pgbackrest]
 ROWS = "select string_agg(n::text, '' order by n) from digits"
@@ -136,22 +137,33 @@ def test_restore_before_a_switchover_then_into_the_abandoned_branch_then_undo(si
     assert not list(site.lab[1].directory.glob(f"sql/*{first['kept']}*"))
 
 
-def test_a_crash_after_the_exchange_is_resumed(site):
+def test_a_restore_continues_after_a_crash_of_its_node(site):
     site.sql("select pg_create_restore_point('it''s 100% \\ fine')")
     rows, node = site.sql(ROWS), site.lab[3]
     insert(site, 5)
-    words = "restore", "--name", "it's 100% \\ fine", "--node", node.name, "--force"
     with ThreadPoolExecutor() as pool:
-        interrupted = pool.submit(site.refusal, *words)
+        restore = pool.submit(site.do, "restore", "--name", "it's 100% \\ fine", "--node", node.name, "--force")
         eventually(lambda: list(node.directory.glob("sql/data.before-restore-*")), "the exchange", timeout_s=90)
         node.crash()
-        interrupted.result()
-    site.boot(node)
-    site.cluster.wait_all_up()
-    assert "operation-unfinished" in str(site.do("status")["problems"])
+        eventually(lambda: "cluster operation wait" in str(site.do("status")["problems"]), "a problem", timeout_s=30)
+        site.boot(node)
+        assert node.name == restore.result()["node"]
 
-    assert site.do(*words)["resumed"]
     assert "operation-unfinished" not in str(site.do("status")["problems"])
+    assert_everywhere(site, rows)
+
+
+def test_a_restore_that_a_killed_client_has_left_is_cancelled_or_continued(site):
+    rows, target = site.sql(ROWS), ("--lsn", site.sql("select pg_current_wal_insert_lsn()"))
+    insert(site, 5)
+    assert run_one_step(site.lab[1], "restore", "SQL", *target, "--force")
+    assert "was interrupted" in str(site.do("status")["problems"])
+
+    assert site.do("restore", "--undo")["cancelled"]
+    assert_everywhere(site, f"{rows}5")
+
+    assert run_one_step(site.lab[1], "restore", "SQL", *target, "--force", phases=2)
+    assert site.do("restore", *target, "--force")["resumed"]
     assert_everywhere(site, rows)
 
 

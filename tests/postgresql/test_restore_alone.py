@@ -7,20 +7,21 @@ import pytest
 from cluster_cli.lab.lab import NETWORK, eventually
 from tests.lab.replicated_database import MOUNT_POINT
 from tests.postgresql.backup_site import needs_pgbackrest, running_site
+from tests.postgresql.interruptions import await_operation, begin
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, needs_pgbackrest]
 
 
 def crash_at(site, pattern, *words):
-    """Run a restore, cut the power when a file appears, and boot again."""
+    """Run a restore, cut the power when a file appears, and let the restore finish after the boot."""
     node = site.lab[1]
-    with ThreadPoolExecutor() as pool:
-        interrupted = pool.submit(site.refusal, "restore", *words, "--force")
+    with begin(node, "restore", "SQL", *words, "--force") as command:
         eventually(lambda: list(node.directory.glob(f"sql/{pattern}")), f"{pattern} exists", timeout_s=60)
         node.crash()
-        interrupted.result()
+        command.kill()
     site.boot(node)
-    site.cluster.wait_all_up()
+    assert "succeeded" == (row := await_operation(node))["status"], row
+    assert "t" == site.sql("select to_regclass('later') is null")
 
 
 def test_no_crash_loses_the_only_copy(directory):
@@ -32,13 +33,10 @@ def test_no_crash_loses_the_only_copy(directory):
         assert site.do("restore", *target, *copy, "--dry-run")["backup"]
         assert "COPY" not in site.command("group")
 
-        crash_at(site, "data.restore/base", *target)
-        site.wait_in_sync(site.lab[1])
-        assert "7" == site.sql("table later")
-
-        crash_at(site, "data.before-restore-*", *target)
-        site.do("restore", "--undo", "--force")
-        assert "7" == site.sql("table later")
+        for pattern in ("data.restore/base", "data.before-restore-*"):
+            crash_at(site, pattern, *target)
+            site.do("restore", "--undo", "--force")
+            assert "7" == site.sql("table later")
 
 
 def test_latest_drops_no_commit_of_a_running_database(directory):

@@ -6,7 +6,6 @@ import json
 import os
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -14,7 +13,16 @@ import pytest
 from cluster_cli.lab.lab import NETWORK, Lab
 from tests.lab.commit_client import PROGRAMS, RULE, TABLE, run_query
 from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
-from tests.postgresql.interruptions import TIMEOUT_S, run, run_one_step, run_with_crashes, shell
+from tests.postgresql.interruptions import (
+    TIMEOUT_S,
+    await_operation,
+    begin,
+    last_operation,
+    run,
+    run_one_step,
+    run_with_crashes,
+    shell,
+)
 from tests.waiting import wait_until
 
 NEW = Path(os.environ.get("CLUSSVC_TEST_NEW_POSTGRESQL", "/nonexistent/bin"))
@@ -163,23 +171,36 @@ def test_a_failure_of_pg_upgrade_brings_the_old_version_back(database, upgrade):
     assert_everywhere(database, OLD, 100)
 
 
-def crash_during_pg_upgrade(primary, other, upgrade):
+def hanging_upgrade(primary, other, upgrade):
+    """Start an upgrade, and kill its command once pg_upgrade hangs. Return the number of the operation."""
     shell(primary, f"touch /run/hang; rm -f {MOUNT_POINT}/hanging")
-    with ThreadPoolExecutor() as pool:
+    with begin(other, *upgrade) as command:
         mark = primary.directory / "sql/hanging"
-        command = pool.submit(other.cluster, "postgresql", *upgrade, timeout_s=TIMEOUT_S)
-        wait_until(lambda: command.done() or mark.exists(), "pg_upgrade hangs", limit_s=TIMEOUT_S)
-        assert not command.done(), command.result()
-        primary.crash()
-        assert "Repeat the command" in command.result().stderr
+        wait_until(lambda: command.poll() is not None or mark.exists(), "pg_upgrade hangs", limit_s=TIMEOUT_S)
+        command.kill()
+        assert mark.exists(), command.stdout.read()
+    return str(last_operation(other)["number"])
+
+
+def test_a_cancellation_ends_pg_upgrade_and_brings_the_old_version_back(database, upgrade):
+    primary = database.primary
+    number = hanging_upgrade(primary, primary, upgrade)
+    assert "cancelled" in primary.cluster("operation", "cancel", number, timeout_s=TIMEOUT_S).stdout
+
+    shell(primary, "rm /run/hang")
+    assert not (primary.directory / "sql/data.upgrade").exists()
+    database.settle()
+    assert_everywhere(database, OLD, 100)
 
 
 def test_the_old_version_returns_without_the_node_that_ran_pg_upgrade(database, upgrade):
     primary = database.primary
     other = next(node for node in database.lab.nodes if node is not primary)
-    crash_during_pg_upgrade(primary, other, upgrade)
+    number = hanging_upgrade(primary, other, upgrade)
+    primary.crash()
+    wait_until(lambda: database.cluster.node_states(other)[primary.name] == "Down", "the node is down")
 
-    assert f"SQL runs PostgreSQL {OLD}" in run(other, "upgrade", "SQL", "--rollback")
+    assert f"SQL runs PostgreSQL {OLD}" in other.cluster("operation", "cancel", number, timeout_s=TIMEOUT_S).stdout
 
     sql(database, "update orders set n = n + 1")
     database.boot(primary)
@@ -213,17 +234,16 @@ def test_an_upgrade_survives_crashes_of_nodes_and_of_the_command(database, upgra
     client = database.client()
     try:
         client.wait_for(10, since_s=0)
-        crash_during_pg_upgrade(primary, other, upgrade)
+        hanging_upgrade(primary, other, upgrade)
+        primary.crash()
         database.boot(primary)
         database.cluster.wait_all_up()
-        assert run_one_step(other, *upgrade)
         third.crash()
-        wait_until(lambda: database.cluster.node_states(other)[third.name] == "Down", "the node is down")
-        assert f"{third.name} is down" in run(other, *upgrade, status=1)
+        waiting = f"Waiting for {third.name}..."
+        wait_until(lambda: last_operation(other).get("progress") == waiting, "only that node is missing", limit_s=120)
         client.wait_for(10, since_s=time.monotonic())
         database.boot(third)
-        database.cluster.wait_all_up()
-        assert run_with_crashes(other, *upgrade)
+        assert "succeeded" == (row := await_operation(other))["status"], row
     finally:
         client.stop()
 

@@ -81,7 +81,9 @@ def busy_provider_refusal(config: Config, group: Group) -> Report | None:
         if any(each.id in own for each in resources):
             continue  # The group is part of that database, so the operation itself starts it.
         problems = (
-            one for each in resources for one in unfinished_operations(provider.name, each.private, is_online=False)
+            one
+            for each in resources
+            for one in unfinished_operations(config, provider.name, each.private, is_online=False)
         )
         if problem := next(problems, None):
             message = f"Group {group.name!r} depends on {provider.name!r}, and would start it. {problem.summary}"

@@ -89,8 +89,8 @@ class PostgreSQLHandler(Handler):
         return state
 
     @answers(api.postgresql.job)
-    def job(self, node: str, job_id: str) -> Plain:
-        return self._ask(self.node(node), job_id)
+    def job(self, node: str, job_id: str, stop: bool = False) -> Plain:
+        return self._ask(self.node(node), job_id, stop=stop)
 
     def _ask(self, node: Node, job_id: str, **more: Any) -> Plain:
         if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
+import signal
 import subprocess
 import sys
 import threading
@@ -29,7 +31,8 @@ _STARTING: Final = threading.Lock()
 def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the ``state`` of the job ``id``. With ``start``, first start it unless that has been done.
 
-    With ``password``, only hold that under the ``id``.
+    With ``password``, only hold that under the ``id``. With ``stop``, kill the job, but not the servers that it has
+    started.
     """
     assert question["id"].isalnum()
     if "password" in question:
@@ -44,6 +47,9 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
                 return {"state": held_passwords.LOST}
             _start(path, f"clussvc.service.{kind}_job_main", request)
     running = _is_running(path)
+    if running and question.get("stop"):
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(json.loads(path.with_suffix(".pid").read_text())[0], signal.SIGKILL)
     state = json.loads(path.read_text()) if path.exists() else {"progress": ""}
     if "progress" in state and not running:
         state = {"error": "the job was interrupted. Repeat the command", "code": "job-interrupted"}

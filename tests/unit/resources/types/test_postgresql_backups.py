@@ -3,15 +3,15 @@
 from dataclasses import replace
 from datetime import UTC, datetime
 
-import click
 import pytest
 
 from clussvc.model.errors import ClusterError
+from clussvc.operations.cluster import Failed
+from clussvc.operations.kinds.postgresql.recovery_target import utc_time
 from clussvc.resources.types.postgresql.backup.catalog import Archive, Backup, Catalog, History
 from clussvc.resources.types.postgresql.backup.recovery_plan import Target, plan_recovery
 from clussvc.resources.types.postgresql.backup.schedule import LastBackups, due_times
 from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
-from cluster_cli.postgresql.recovery_target import utc_time
 
 VALUES = {"BackupStanza": "SQL", "BackupOptions": ("repo1-path=/srv",)}
 DAY_S = 86_400
@@ -122,5 +122,5 @@ def test_a_time_is_converted_to_utc(text):
 
 @pytest.mark.parametrize("text", ["2026-03-01 12:00", "2026-03-01 12:00 CST", "2026-10-25 02:30 Europe/Berlin", "now"])
 def test_an_ambiguous_time_is_refused(text):
-    with pytest.raises(click.UsageError):
+    with pytest.raises(Failed):
         utc_time(text)

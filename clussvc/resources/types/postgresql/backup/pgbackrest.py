@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
 from clussvc.resources.types.postgresql.config.sessions import session_options
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import version_of
@@ -26,8 +27,6 @@ DEFAULTS: Final = {
     "resume": "n",  # Locks are local, so a former primary could still be writing to the unfinished backup.
     "log-level-file": "warn",  # Nothing rotates these files.
 }
-REPEATABLE: Final = ("exclude", "annotation", "db-include", "db-exclude", "repo1-storage-tag")
-"""Options that may have several values."""
 VERSION_MIN: Final = (2, 39)
 """The first version with repo1-bundle."""
 VERSION_TIMEOUT_S: Final = 5.0
@@ -122,9 +121,11 @@ def config_text(values: Mapping[str, PropertyValue], state: Path | None = None) 
     }
     server = {"path": layout.data, "socket-path": layout.directory, "port": layout.port, "user": layout.user}
     lines = ["# The cluster writes this file from BackupOptions and BackupSecrets.", "[global]"]
-    lines += [f"{name}={value}" for name, value in general.items() if name not in REPEATABLE]
+    lines += [f"{name}={value}" for name, value in general.items() if name not in REPEATABLE_BACKUP_OPTIONS]
     given = (entry.partition("=") for name in ("BackupOptions", "BackupSecrets") for entry in entries(values, name))
-    lines += [f"{name.strip()}={value.strip()}" for name, _, value in given if name.strip() in REPEATABLE]
+    lines += [
+        f"{name.strip()}={value.strip()}" for name, _, value in given if name.strip() in REPEATABLE_BACKUP_OPTIONS
+    ]
     lines += ["", f"[{values['BackupStanza']}]", *(f"pg1-{name}={value}" for name, value in server.items()), ""]
     return "\n".join(lines)
 

@@ -1,4 +1,4 @@
-"""The recovery target of ``cluster postgresql restore``."""
+"""The recovery target of a restore."""
 
 from __future__ import annotations
 
@@ -8,25 +8,29 @@ from datetime import UTC, datetime
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
-from cluster_cli.session import UsageError
+from clussvc.operations.kinds.postgresql.database import usage_error
 
 KINDS: Final = ("time", "lsn", "name", "xid", "latest")
 NAME_BYTES_MAX: Final = 63
 
 
 def target_of(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the target as the jobs take it. Raises UsageError."""
+    """Return the target as the jobs take it. Raises Failed."""
     kinds = [each for each in KINDS if given[each]]
     if len(kinds) != 1:
-        raise UsageError("Give exactly one of --time, --lsn, --name, --xid, --latest and --undo.")
+        raise usage_error("Give exactly one of --time, --lsn, --name, --xid, --latest and --undo.")
     (kind,) = kinds
     value = "" if kind == "latest" else utc_time(given[kind]) if kind == "time" else str(given[kind])
     if kind == "lsn" and not re.fullmatch(r"[0-9A-Fa-f]{1,8}/[0-9A-Fa-f]{1,8}", value):
-        raise UsageError(f"--lsn is {value!r}. Write a WAL position such as 0/3000060.")
+        raise usage_error(f"--lsn is {value!r}. Write a WAL position such as 0/3000060.")
     if kind == "name" and (not value.isprintable() or len(value.encode()) > NAME_BYTES_MAX):
-        raise UsageError(f"--name must be one line of at most {NAME_BYTES_MAX} bytes.")
+        raise usage_error(f"--name must be one line of at most {NAME_BYTES_MAX} bytes.")
+    if kind == "xid" and not 3 <= given[kind] <= 2**63:
+        raise usage_error("--xid must be a transaction id of 3 or more.")
+    if (given["timeline"] or 0) < 0:
+        raise usage_error("--timeline must be 1 or more.")
     if given["exclusive"] and kind not in ("time", "xid"):
-        raise UsageError("--exclusive applies only to --time and --xid.")
+        raise usage_error("--exclusive applies only to --time and --xid.")
     details = {"exclusive": given["exclusive"], "timeline": given["timeline"] or 0, "backup": given["backup"] or ""}
     return {"kind": kind, "value": value, **details}
 
@@ -41,11 +45,11 @@ def utc_time(text: str) -> str:
         if found[3]:
             moment = moment.replace(tzinfo=UTC if found[3] == "UTC" else ZoneInfo(found[3]))
         if moment.utcoffset() != moment.replace(fold=1).utcoffset():
-            raise UsageError(f"--time {text!r} is ambiguous, because the clocks changed. Give its UTC offset.")
+            raise usage_error(f"--time {text!r} is ambiguous, because the clocks changed. Give its UTC offset.")
         return moment.astimezone(UTC).isoformat(" ")
     except (ValueError, KeyError, OSError, OverflowError):
         examples = "'2026-03-01 12:00:00+01' or '2026-03-01 12:00 Europe/Berlin'"
-        raise UsageError(f"--time is {text!r}. Give a date, a time and a zone, as in {examples}.") from None
+        raise usage_error(f"--time is {text!r}. Give a date, a time and a zone, as in {examples}.") from None
 
 
 def lost_commits(target: Mapping[str, Any]) -> str:

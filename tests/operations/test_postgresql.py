@@ -1,0 +1,175 @@
+"""Conflicts, failures and lost nodes in the operations on PostgreSQL databases."""
+
+import contextlib
+
+import pytest
+
+from clussvc import api
+from clussvc.operations.cluster import Failed, Interrupted
+from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, new_groups
+from tests.operations.harness import ObservedDriver
+from tests.operations.scenarios.postgresql import Promotion
+
+RESTORE = api.postgresql.restore("SQL", name="point", node="NODE2")
+
+
+@pytest.fixture
+def world():
+    return DatabaseScenario()
+
+
+def fail(world, job, code="failed", message="the disk is full"):
+    def refuse():
+        raise JobFailed(code, message)
+
+    world.failing[job] = refuse
+
+
+def problems(world):
+    return {problem["code"]: problem for problem in world.send(api.insight.health())["problems"]}
+
+
+def run_until(world, start, job):
+    """Start an operation, and lose its coordinator right after a job. Return its number."""
+    number = world.send(start)["number"]
+    driver = ObservedDriver(world.access, world.access.config().operations[-1])
+
+    def at_point(*_):
+        if world.jobs[-1][0] == job:
+            raise Interrupted
+
+    driver.at_point = at_point
+    with contextlib.suppress(Interrupted):
+        driver.run()
+    return number
+
+
+@pytest.mark.parametrize(
+    "second",
+    [
+        RESTORE,
+        api.postgresql.undo_restore("SQL Replicas"),
+        api.postgresql.upgrade("SQL", 18),
+        api.postgresql.reinit("SQL", "NODE3"),
+        api.group.rolling_restart("SQL Replicas"),
+    ],
+)
+def test_a_second_operation_is_refused_with_the_name_of_the_first(world, second):
+    world.send(RESTORE)
+
+    with pytest.raises(Failed, match=r"Operation 1 \(restore of SQL\)"):
+        world.send(second)
+
+
+def test_an_undo_belongs_to_the_last_restore(world):
+    first = world.run(RESTORE)["result"]["kept"]
+    second = world.run(RESTORE)["result"]["kept"]
+    assert world.run(api.postgresql.undo_restore("SQL"))["result"]["label"] == second
+
+    with pytest.raises(Failed, match=f"no usable data that a restore has kept as {second}"):
+        world.send(api.postgresql.undo_restore("SQL"))
+
+    world.run(api.postgresql.undo_restore("SQL", first))
+    world.assert_serves("old")
+
+
+def test_the_next_coordinator_finds_the_job_again(world):
+    world.finish(run_until(world, RESTORE, "restore.stage"))
+
+    first, second = (job for job in world.jobs if job[0] == "restore.stage")
+    assert first == second
+
+
+def test_status_names_the_running_operation(world):
+    run_until(world, RESTORE, "restore.install")
+
+    problem = problems(world)["operation-unfinished"]
+    assert problem["cause"] == "operation 1 is running" and "cluster operation wait 1" in problem["next_step"]
+
+
+@pytest.mark.parametrize("job", ["restore.stage", "restore.install"])
+def test_a_failure_before_any_exchange_brings_the_database_back(world, job):
+    fail(world, job)
+
+    row = world.run(RESTORE)
+
+    assert (row["status"], row["left_behind"]) == ("rolled-back", "")
+    world.assert_serves("old")
+
+
+def test_the_database_returns_without_the_node_that_was_to_become_the_primary(world):
+    number = run_until(world, RESTORE, "restore.install")
+    world.access.kill("NODE2")
+
+    assert world.finish(number)["status"] == "rolled-back"
+    assert world.disks["SQL"][world.primary()].data == Data("old")
+
+
+@pytest.mark.parametrize(("start", "content"), [(RESTORE, "restored"), (api.postgresql.undo_restore("SQL"), "old")])
+def test_a_late_failure_is_a_problem_until_a_new_operation_ends_it(world, start, content):
+    fail(world, "restore.set_aside")
+    assert world.run(RESTORE)["status"] == "failed"
+    assert "the disk is full" in problems(world)["operation-unfinished"]["cause"]
+    assert "--undo" in problems(world)["operation-incomplete"]["next_step"]
+    world.failing.clear()
+
+    assert world.run(start)["status"] == "succeeded"
+
+    world.assert_serves(content)
+    assert not {"operation-unfinished", "operation-incomplete"} & problems(world).keys()
+
+
+def test_a_failure_of_pg_upgrade_brings_the_old_version_back(world):
+    fail(world, "upgrade.convert", "upgrade-failed")
+
+    assert world.run(api.postgresql.upgrade("SQL", 18))["error"]["code"] == "upgrade-failed"
+    world.assert_serves("old", "15")
+
+
+def test_a_replica_that_does_not_leave_the_synchronous_set_is_started_with_its_data(world):
+    world._replicate = lambda: None
+
+    assert "still needed" in world.run(api.postgresql.reinit("SQL", "NODE3"))["error"]["message"]
+    world.assert_serves("old")
+    assert not world.value("Discard")
+
+
+@pytest.mark.parametrize(("waits", "status"), [(True, "succeeded"), (False, "rolled-back")])
+def test_a_promotion_without_force_must_see_the_source_shut_down(waits, status):
+    world = Promotion()
+    world.is_quiet = not waits
+
+    assert world.run(api.postgresql.promote("DR", waits))["status"] == status
+    assert bool(world.value("Standby", "DR")) != waits
+
+
+def test_the_error_of_a_job_has_no_secret(world):
+    fail(world, "backup.create_stanza", message="the key correct-horse is wrong")
+
+    row = world.run(api.postgresql.setup_backups("SQL", secrets=["repo1-cipher-pass=correct-horse"]))
+
+    assert "the key" in row["error"]["message"] and "correct-horse" not in str(row)
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        api.postgresql.restore("SQL"),
+        api.postgresql.restore("SQL", time="noon"),
+        api.postgresql.restore("SQL", xid=-1),
+        api.postgresql.restore("SQL", latest=True, repository="/r", options=["colour"]),
+        api.postgresql.restore("SQL", latest=True, into="COPY"),
+        api.postgresql.restore("SQL", latest=True, into="COPY", creation=new_groups("OTHER")),
+        api.postgresql.setup_backups("SQL", keep=0),
+        api.postgresql.upgrade("SQL", -18),
+        api.postgresql.adopt("NEW", "main", "192.0.2.60/24", new_groups("NEW")),
+        api.postgresql.follow("DR", new_groups("DR")),
+        api.postgresql.follow("DR", [("Group", "explode", [], {})], source="host=far"),
+    ],
+)
+def test_bad_arguments_start_nothing(world, start):
+    with pytest.raises(Failed) as refused:
+        world.send(start)
+
+    assert refused.value.code == "bad-argument"
+    assert not world.access.config().operations
