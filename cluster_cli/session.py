@@ -132,9 +132,12 @@ class Session:
         return f"--{name}" if self.linux else f"/{'yes' if name == 'force' else name.replace('-', '')}"
 
     def require_force(self, risk: str) -> None:
-        """Refuse a change that is always risky, unless it is confirmed or a dry run."""
+        """Refuse a change that is always risky, unless it is confirmed or a dry run. The web console shows the risk."""
         if self.on_risk == "refuse" and not self.whatif:
             self.accept_risks([risk])
+
+    def require_terminal(self) -> None:
+        """Announce that the command runs for long, or without end. The web console refuses that."""
 
     def require_level_2_release(self) -> None:
         """Raise CommandFailed if the node's release does not know the features of functional level 2."""
@@ -249,6 +252,9 @@ class Session:
         """Print a progress line, except with JSON output or /whatif."""
         if not self.json and not self.whatif:
             self.print_progress(line)
+
+    def operation_runs(self, number: int) -> None:
+        """Announce that the command is about to wait for the operation it has started. The web console ends it here."""
 
     def busy(self, label: str) -> None:
         """Show at a terminal what the command is doing, while it prints nothing else."""

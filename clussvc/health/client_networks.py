@@ -9,7 +9,7 @@ from clussvc.health.model import Health, Problem, Situation
 from clussvc.health.observed import is_current
 from clussvc.membership.connectivity import interface_states, no_problems_reported
 from clussvc.model.states import InterfaceState, ResourceState
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 
 
 def client_network_problems(situation: Situation) -> Iterator[Problem]:
@@ -38,5 +38,5 @@ def client_network_problems(situation: Situation) -> Iterator[Problem]:
             node=owner,
             summary=f"{group.name} {'is' if failed else 'may be'} unreachable for its clients",
             cause=f"its owner {owner} {'has lost' if failed else 'does not reach all other nodes on'} {network.name}",
-            next_step=f"Check the cable, the switch and the firewall. For details: {command('explain', group.name)}",
+            next_step=advice("Check the cable, the switch and the firewall. For details:", "explain", name=group.name),
         )

@@ -15,9 +15,9 @@ from clussvc.health.observed import is_current
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import StartWait
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 
-_REBALANCE = f"Once another node is available, preview the moves with: {command('rebalance', '--dry-run')}"
+_REBALANCE = advice("Once another node is available, preview the moves with:", "rebalance", {"dry-run": True})
 
 
 def waiting_problem(situation: Situation, group: Group) -> Problem | None:
@@ -38,7 +38,7 @@ def waiting_problem(situation: Situation, group: Group) -> Problem | None:
     if wait.blocked:
         summary, step = f"{group.name} cannot start", _step_to_start(config, group)
         return problem(code="group-blocked", health=Health.FAILED, summary=summary, next_step=step)
-    step = f"It starts by itself. For details: {command('explain', group.name)}"
+    step = advice("It starts by itself. For details:", "explain", name=group.name)
     return problem(code="group-waiting", health=Health.UNKNOWN, summary=f"{group.name} is waiting", next_step=step)
 
 
@@ -48,13 +48,13 @@ def _step_to_start(config: Config, group: Group) -> str:
         if not any(each.enabled for each in config.resources_of(provider.id)):
             return f"{provider.name} has no enabled resource. Add or enable one, or remove the dependency."
         if best is Availability.OFFLINE:
-            return f"It starts by itself after: {command('group', 'start', provider.name)}"
+            return advice("It starts by itself after:", "group start", group=provider.name)
         if best is not Availability.ONLINE:
-            return f"It starts by itself once {provider.name} is online. See: {command('explain', provider.name)}"
+            return advice(f"It starts by itself once {provider.name} is online. See:", "explain", name=provider.name)
     if group.wait is StartWait.PINNED:
-        return f"To let it start on any node: {command('group', 'start', group.name)}"
+        return advice("To let it start on any node:", "group start", group=group.name)
     room = " Start another node, stop a group, or change Limits, Uses or Priority." if group.uses else ""
-    return f"It starts by itself once a node qualifies.{room} See: {command('explain', group.name)}"
+    return advice(f"It starts by itself once a node qualifies.{room} See:", "explain", name=group.name)
 
 
 def constraint_problems(situation: Situation) -> Iterator[Problem]:
@@ -71,7 +71,7 @@ def constraint_problems(situation: Situation) -> Iterator[Problem]:
             if group.instance_of is None and (reason := infeasibility(config, group, empty)):
                 summary, step = (
                     f"{group.name} could not start on any node",
-                    f"Change one of these settings. See: {command('explain', group.name)}",
+                    advice("Change one of these settings. See:", "explain", name=group.name),
                 )
                 yield _degraded(config, group, "constraints-unsatisfiable", summary, reason, step)
         elif group.owned is not None and group.move is None and may_be_running(config, group):
@@ -100,7 +100,7 @@ def ineffective_constraints(situation: Situation) -> Iterator[Problem]:
                 summary = f"{group.name} lacks its dependency {provider.name}"
                 cause = f"{provider.name} is set to offline"
                 yield _degraded(
-                    config, group, "provider-offline", summary, cause, command("group", "start", provider.name)
+                    config, group, "provider-offline", summary, cause, advice("", "group start", group=provider.name)
                 )
 
 

@@ -10,7 +10,7 @@ from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.membership.fence_levels import device_defect, fence_levels
 from clussvc.membership.fencing import patience_ms
 from clussvc.model.config import Config, Node
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 
 
 def fencing_problems(situation: Situation) -> Iterator[Problem]:
@@ -29,7 +29,9 @@ def fencing_problems(situation: Situation) -> Iterator[Problem]:
                 cause=node.fence_failure or _describe_wait(config, node),
                 since_ms=node.down_ms,
                 next_step=(
-                    f"If it is powered off, end the attempts with: {command('node', 'confirm-down', name, '--force')}"
+                    advice(
+                        "If it is powered off, end the attempts with:", "node confirm-down", {"force": True}, node=name
+                    )
                 ),
             )
         if failure := view.unfence_failure if node.id == view.node else node.unfence_failure:
@@ -45,7 +47,7 @@ def fencing_problems(situation: Situation) -> Iterator[Problem]:
                     code="fence-device-unusable",
                     summary=f"Fence device {device.name} cannot fence {name}",
                     cause=defect,
-                    next_step=f"Correct the device, or delete it: {command('fence', 'delete', device.name)}",
+                    next_step=advice("Correct the device, or delete it:", "fence delete", device=device.name),
                 )
 
 

@@ -24,7 +24,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, failed_operation, naming_node, root_cause
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 from clussvc.nlb.config.properties import TYPE_NAME as NLB
 from clussvc.nlb.host_warnings import is_host_warning
 from clussvc.resources import check_policy
@@ -85,7 +85,6 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
     """Yield one problem for each node on which the resource has failed, the latest first."""
     config, name = situation.config, resource.name
     problem = partial(Problem, kind="resource", object=name, group=listed_name(config, group))
-    retry = command("group", "start", group.name)
     if has_ignored_failure(resource):
         yield problem(
             code="failed-in-maintenance",
@@ -95,7 +94,9 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
             summary=f"{name} has failed on {config.node_name(group.owned)} in maintenance mode",
             cause=root_cause(resource.warnings[IGNORED_FAILURE]),
             count=1,
-            next_step=f"It is not restarted until maintenance mode ends. To restart it now: {retry}",
+            next_step=advice(
+                "It is not restarted until maintenance mode ends. To restart it now:", "group start", group=group.name
+            ),
         )
         return
     records = _current_failures(situation, group, resource)
@@ -110,11 +111,12 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
         elif check_policy.applies_to(resource) and not group.halted:
             step = f"Fix the cause on {node}. The check then recovers by itself."
         else:
-            step = f"Fix the cause on {node}, then run: {retry}"
+            step = advice(f"Fix the cause on {node}, then run:", "group start", group=group.name)
         cause = naming_node(root_cause(record.detail), node)
         if suspect is not None and record is records[-1] and operation != "stop":
             cause += f". It has not started successfully since {suspect.clause}"
-            step = f"Fix the cause on {node}, or undo that change: {suspect.undo}" if suspect.undo else step
+            if suspect.event:
+                step = advice(f"Fix the cause on {node}, or undo that change:", "config undo", event=suspect.event)
         yield problem(
             code="resource-failed" if failing else "resource-recovered",
             health=Health.FAILED if failing else Health.DEGRADED,
@@ -129,12 +131,14 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
 
 
 def _step_after_recovery(config: Config, group: Group, resource: Resource, record: NodeFailure) -> str:
-    node, clear = config.node_name(record.node), command("group", "clear-failures", listed_name(config, group))
+    node, name = config.node_name(record.node), listed_name(config, group)
     if record.ran_again:
-        return f"It has run on {node} again since. To dismiss this failure: {clear}"
+        return advice(f"It has run on {node} again since. To dismiss this failure:", "group clear-failures", group=name)
     elsewhere = resource.state is ResourceState.ONLINE and group.owned is not None
     runs = f"It runs on {config.node_name(group.owned)} now, but" if elsewhere else "It"
-    return f"{runs} may fail on {node} again. Fix the cause there, then run: {clear}"
+    return advice(
+        f"{runs} may fail on {node} again. Fix the cause there, then run:", "group clear-failures", group=name
+    )
 
 
 def _current_failures(situation: Situation, group: Group, resource: Resource) -> list[NodeFailure]:
@@ -163,9 +167,9 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
     problem = partial(
         Problem, kind="group", object=name, group=listed_name(config, group), node=owner, since_ms=since_ms
     )
-    wait = f"Wait, or follow its progress: {command('events', 'list', '--object', name)}"
+    wait = advice("Wait, or follow its progress:", "events list", {"object": name})
     if any(each.state is ResourceState.UNKNOWN for each in down):
-        summary, step = f"The state of {name} is unknown", f"See why: {command('explain', owner)}"
+        summary, step = f"The state of {name} is unknown", advice("See why:", "explain", name=owner)
         cause = f"its owner {owner} is unreachable"
         problem = partial(problem, since_ms=silent_since_ms(situation.view, group.owned, situation.now_ms))
         return problem(code="owner-unreachable", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=step)
@@ -189,13 +193,13 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
         health = Health.FAILED if unplanned else Health.UNKNOWN
         return problem(code="group-moving", health=health, summary=f"{name} is moving", cause=cause, next_step=wait)
     if group.halted:
-        summary, step = f"{name} is kept offline", f"Fix the cause, then run: {command('group', 'start', name)}"
+        summary, step = f"{name} is kept offline", advice("Fix the cause, then run:", "group start", group=name)
         cause = "it failed over too often"
         return problem(code="group-halted", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     unwanted = {each.id: each.name for each in resources if not each.persistent_state}
     if stuck := next((each for each in down if is_blocked_by(each, unwanted)), None):
         needed = ", ".join(unwanted[each] for each in stuck.depends_on if each in unwanted)
-        summary, step = f"{stuck.name} cannot start", f"To start both: {command('resource', 'start', stuck.name)}"
+        summary, step = f"{stuck.name} cannot start", advice("To start both:", "resource start", resource=stuck.name)
         cause = f"it depends on {needed}, which is set to offline"
         return problem(code="dependency-offline", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     busy = [each for each in resources if each.state.pending] or down
@@ -209,7 +213,7 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     config = situation.config
     if group.move is None and group.owner is not None and (reason := maintenance_reason(config, group)):
         cause = f"it waits for {config.node_name(group.owner)}, because the {reason}"
-        return cause, f"To start it on another node: {command('group', 'start', group.name)}"
+        return cause, advice("To start it on another node:", "group start", group=group.name)
     taken = {each.owned for each in config.instances_of(group.instance_of)} if group.instance_of is not None else ()
     free = [node for node in config.nodes if node not in taken]
     may_return_to = None if waits_for_resume(config, group, resources) else group.owner
@@ -226,7 +230,7 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     if waiting := manual_failover_wait(config, group, able):
         return waiting
     if wait := describe_wait(config, group):
-        return wait, f"To start it on another node now: {command('group', 'move', group.name)}"
+        return wait, advice("To start it on another node now:", "group move", group=group.name)
     return None
 
 
@@ -240,16 +244,19 @@ def _step_to_get_owner(situation: Situation, resources: list[Resource], free: li
         if all(permits_group(config, each, node) for each in resources)
     ]
     if paused := next((each for each in allowed if each.up and each.paused), None):
-        return f"Resume {paused.name}: {command('node', 'resume', paused.name)}"
+        return advice(f"Resume {paused.name}:", "node resume", node=paused.name)
     down = [each.name for each in allowed if not each.up or each.stopping]
     start = f"Start {' or '.join(down[:4])}"
     for node in allowed:
         if outside := running_outside(node, situation.view):
             start = outside[1]
     if down and (primary := next((each for each in resources if each.in_step), None)):
-        return (
+        return advice(
             f"{start}; no other replica is known to have every commit. Only if that is impossible, accept the loss of "
-            f"commits and promote another one: {command('resource', 'promote', primary.name, 'NODE')}"
+            "commits and promote another one:",
+            "resource promote",
+            resource=primary.name,
+            node="NODE",
         )
     return f"{start}." if down else "Fix that on one of the nodes, or add a possible owner."
 
@@ -292,9 +299,7 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
         problem = _degraded(config, resource, owner)
         of_host = [text for key, text in resource.warnings.items() if resource.type == NLB and is_host_warning(key)]
         for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
-            step = (
-                f"The warning ends when its cause is fixed. For details: {command('events', 'list', '--object', name)}"
-            )
+            step = advice("The warning ends when its cause is fixed. For details:", "events list", {"object": name})
             summary = f"{name} has a warning on {owner}"
             codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
             code = next((code for code in codes if code in _WARNING_CODES), "resource-warning")
@@ -307,14 +312,14 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
                 operation="reload",
                 summary=f"{name} could not reload {', '.join(failure.last_good)} and keeps the previous values",
                 cause=failure.reason.rstrip("."),
-                next_step=f"Correct the values, or set them again to retry: {command('resource', 'get', name)}",
+                next_step=advice("Correct the values, or set them again to retry:", "resource get", resource=name),
             )
         if resource.maintenance and resource.instance_of is None:
             yield problem(
                 code="maintenance-mode",
                 summary=f"{name} is in maintenance mode",
                 cause="its failures cause no restart or failover",
-                next_step=f"When the work is done: {command('maintenance', 'off', '--resource', name)}",
+                next_step=advice("When the work is done:", "maintenance off", {"resource": name}),
             )
 
 
@@ -347,8 +352,10 @@ def _restart_step(config: Config, resource: Resource) -> str:
     """Advise a restart, unless other nodes report that the resource cannot start with its new properties."""
     name = config.resources[resource.instance_of or resource.id].name
     if doubt := next(iter(unready_nodes(config, [resource]).values()), ""):
-        return f"A restart may fail, because {doubt}. Check first: {command('resource', 'restart', name, '--dry-run')}"
-    return command("resource", "restart", name)
+        return advice(
+            f"A restart may fail, because {doubt}. Check first:", "resource restart", {"dry-run": True}, resource=name
+        )
+    return advice("", "resource restart", resource=name)
 
 
 def _pending_address(situation: Situation, resource: Resource) -> str:
@@ -392,5 +399,5 @@ def readiness_problems(situation: Situation) -> Iterator[Problem]:
                 code="node-not-ready",
                 summary=f"{node.name} is not ready for {resource.name}",
                 cause=naming_node(reason, node.name).rstrip("."),
-                next_step=f"Fix that on {node.name}, then check with: {command('validate', group.name)}",
+                next_step=advice(f"Fix that on {node.name}, then check with:", "validate", group=group.name),
             )

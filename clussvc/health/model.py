@@ -8,7 +8,7 @@ from enum import Enum, unique
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import Action, Advice, advice, command
 from clussvc.model.view import LiveView
 
 RESTART_PENDING = "restart-pending"
@@ -64,8 +64,13 @@ class Problem:
     """For a failure, how often it has occurred on that node."""
     summary: str = ""
     """What is wrong, as a short clause that names the object. The default names the object and the node."""
+    next_action: Action | None = None
+    """The command in which the next step ends, if it does. It is taken from a ``next_step`` that is an Advice."""
 
     def __post_init__(self) -> None:
+        if isinstance(self.next_step, Advice):
+            object.__setattr__(self, "next_action", self.next_step.action)
+            object.__setattr__(self, "next_step", str(self.next_step))
         if not self.summary:
             where = f" on {self.node}" if self.node not in ("", self.object) else ""
             object.__setattr__(self, "summary", f"{self.object}{where}")
@@ -82,8 +87,8 @@ class SuspectedChange:
 
     clause: str
     """Who changed what, and when."""
-    undo: str
-    """The command that undoes it; empty if there is none."""
+    event: str
+    """The event with which it can be undone; empty if it cannot."""
 
 
 class History:
@@ -121,9 +126,14 @@ Source = Callable[[Situation], Iterable[Problem]]
 """A function that finds one kind of problem."""
 
 
-def restart_command(config: Config, resource: Resource) -> str:
-    """Return the command that restarts a resource, or what does so below functional level 2."""
+def restart_advice(intro: str, config: Config, resource: Resource) -> str:
+    """Return the intro with the command that restarts a resource, or what does so below functional level 2."""
     if config.level >= 2:
-        return command("resource", "restart", resource.name)
+        return advice(intro, "resource restart", resource=resource.name)
     group = config.groups[resource.group].name
-    return f"{command('group', 'stop', group, '--wait')}; {command('group', 'start', group)}"
+    return f"{intro} {command('group', 'stop', group, '--wait')}; {command('group', 'start', group)}"
+
+
+def restart_command(config: Config, resource: Resource) -> str:
+    """Return that command alone."""
+    return str(restart_advice("", config, resource)).lstrip()

@@ -19,7 +19,7 @@ from clussvc.model.missing_votes import joined
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 from clussvc.model.witness_url import CREDENTIAL_REJECTED
 
 
@@ -176,21 +176,21 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
                 next_step=(
                     "" if node.fence_failure else repair * (node.id in view.running) or waits_for_disks(situation)
                 )
-                or f"If it stays so, power it off, then run: {command('node', 'confirm-down', name, '--force')}",
+                or advice("If it stays so, power it off, then run:", "node confirm-down", {"force": True}, node=name),
             )
         elif peer is not None and peer.problem and node.id not in view.disks.faults:
             yield problem(
                 code="node-unhealthy",
                 summary=f"{name} is unhealthy",
                 cause=health_fault(name, peer.problem),
-                next_step=f"Check its disk, network and firewall: {command('explain', name)}",
+                next_step=advice("Check its disk, network and firewall:", "explain", name=name),
             )
         if node.up and node.paused:
             yield problem(
                 code="node-paused",
                 summary=f"{name} is paused",
                 cause="it accepts no groups",
-                next_step=f"When its maintenance is over: {command('node', 'resume', name)}",
+                next_step=advice("When its maintenance is over:", "node resume", node=name),
             )
         if node.up and node.quorum_paths and config.quorum.on_disk and not node.quorum_trouble:
             yield problem(
@@ -200,7 +200,7 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
                 next_step="Check its storage connections with: multipath -ll",
             )
         if node.up and node.quorum_trouble:
-            step = f"Restore its access, then check with: {command('validate')}"
+            step = advice("Restore its access, then check with:", "validate")
             if CREDENTIAL_REJECTED in node.quorum_trouble:
                 step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
             yield problem(
@@ -236,7 +236,7 @@ def _down(situation: Situation, node: Node) -> Problem:
         step = f"Check that its firewall allows UDP and TCP port {node.port}. {start}"
     elif situation.config.quarantined(node, situation.now_ms):
         code, summary = "node-quarantined", f"is quarantined until {format_time(node.quarantined_until_ms)}"
-        cause, step = "it failed too often", f"Fix the cause, then run: {command('node', 'clear-quarantine', name)}"
+        cause, step = "it failed too often", advice("Fix the cause, then run:", "node clear-quarantine", node=name)
     elif is_excluded(node, situation.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
@@ -251,7 +251,7 @@ def _down(situation: Situation, node: Node) -> Problem:
         code, summary, cause, step = "node-stopped", "is down", "its service was stopped cleanly", start
     else:
         code, summary, cause = "node-down", "is down", node.down_because or "no reason was recorded"
-        step = f"Check its power, network and service. For details: {command('explain', name)}"
+        step = advice("Check its power, network and service. For details:", "explain", name=name)
         if heard_ms := silent_since_ms(situation.view, node.id, situation.now_ms):
             since_ms = min(since_ms, heard_ms)
         elif situation.config.follows_outage(since_ms):
@@ -297,7 +297,7 @@ def maintenance_problems(situation: Situation) -> Iterator[Problem]:
         if (target := maintenance_target(config, key)) is None:
             continue
         kind = key.partition("/")[0]
-        words = () if kind == "cluster" else (f"--{kind}", target.name)
+        scope = {} if kind == "cluster" else {kind: target.name}
         parent = getattr(target, "instance_of", None)
         yield Problem(
             code="maintenance-mode",
@@ -308,5 +308,5 @@ def maintenance_problems(situation: Situation) -> Iterator[Problem]:
             node=target.name if kind == "node" else "",
             summary=f"{target.name} is in maintenance mode until {format_time(until_ms)}",
             cause="failures cause no restart or failover",
-            next_step=f"When the work is done: {command('maintenance', 'off', *words)}",
+            next_step=advice("When the work is done:", "maintenance off", scope),
         )

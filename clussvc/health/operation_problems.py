@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from clussvc.health.model import Health, Problem, Situation
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 
 
 def operation_problems(situation: Situation) -> Iterator[Problem]:
@@ -13,7 +13,8 @@ def operation_problems(situation: Situation) -> Iterator[Problem]:
     config = situation.config
     for operation in config.operations:
         if operation.needs_attention:
-            error, dismiss = operation.progress.error, command("operation", "cancel", str(operation.number))
+            error = operation.progress.error
+            intro = f"{operation.progress.left_behind.rstrip('.')}. Then dismiss this problem:"
             yield Problem(
                 code="operation-incomplete",
                 health=Health.DEGRADED,
@@ -21,6 +22,6 @@ def operation_problems(situation: Situation) -> Iterator[Problem]:
                 object=config.name,
                 summary=f"Operation {operation.number} ({operation.description}) is incomplete",
                 cause=error.message.rstrip(".") if error else "its clean-up failed",
-                next_step=f"{operation.progress.left_behind.rstrip('.')}. Then dismiss this problem: {dismiss}",
+                next_step=advice(intro, "operation cancel", number=str(operation.number)),
                 since_ms=operation.ended_ms,
             )

@@ -18,7 +18,7 @@ from clussvc.groups.promotion import lacking_data, not_a_candidate
 from clussvc.groups.switchover import broken_replication
 from clussvc.health.database_operations import unfinished_operations
 from clussvc.health.link_problems import running_outside
-from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, restart_command
+from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, restart_advice
 from clussvc.health.observed import is_current
 from clussvc.health.primary_address import address_mismatches, unapplied_address
 from clussvc.model.config import Config, Group, Node, Resource
@@ -29,7 +29,7 @@ from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import advice
 from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions, missing_strict_replicas, node_options
 
 PRIMARY: Final = "primary"
@@ -251,8 +251,12 @@ def _blocked_commits(config: Config, service: Replication) -> Iterator[Problem]:
             node=config.node_name(group.owned),
             summary=f"{group.name} acknowledges no commits",
             cause="too few replicas are in sync for strict mode",
-            next_step="Start a replica, or accept unreplicated commits: "
-            + command("postgresql", "durability", group.name, "--no-strict", "--force"),
+            next_step=advice(
+                "Start a replica, or accept unreplicated commits:",
+                "postgresql durability",
+                {"no-strict": True, "force": True},
+                group=group.name,
+            ),
         )
 
 
@@ -280,7 +284,7 @@ def _address_problems(config: Config) -> Iterator[Problem]:
     for each in address_mismatches(config):
         group, step = config.groups[each.primary.group], f"Make the addresses equal: {each.remedy}"
         if each.address.awaits_restart_for("Address"):
-            step += f". Then apply the address: {restart_command(config, each.address)}"
+            step = restart_advice(f"{step}. Then apply the address:", config, each.address)
         yield Problem(
             code="primary-address-mismatch",
             health=Health.DEGRADED,
@@ -301,7 +305,7 @@ def _wrong_address(config: Config, service: Replication) -> tuple[str, str] | No
         return mismatch.cause, f"Make the addresses equal: {mismatch.remedy}"
     if mismatch is None and unapplied is not None:
         cause = f"the replicas connect to the new Address of {unapplied.name}, which still runs with the previous one"
-        return cause, f"Apply the address: {restart_command(config, unapplied)}"
+        return cause, restart_advice("Apply the address:", config, unapplied)
     return None
 
 
@@ -343,7 +347,7 @@ def stale_replicas(situation: Situation, group: Group) -> dict[NodeId, tuple[str
             if not each.node.up or each.in_sync is not False or each.role == PRIMARY:
                 continue
             if each.exclusion:
-                step = f"See the options of each node: {command('postgresql', 'status', group.name)}"
+                step = advice("See the options of each node:", "postgresql status", group=group.name)
                 found[each.node.id] = f"the replica on {each.node.name} {each.exclusion}", step
             elif each.role == REPLICA and service.primary.state is not ResourceState.ONLINE:
                 cause = f"the replica on {each.node.name} is out of sync and may lack commits"
@@ -395,18 +399,20 @@ def _next_step(situation: Situation, service: Replication, replica: Replica) -> 
     if not replica.node.up:
         return f"Start {node}. Its replica then catches up by itself."
     if resource is not None and replica.role != REPLICA:
-        start = command("group", "start", config.groups[resource.group].name)
+        group = config.groups[resource.group].name
         if not resource.persistent_state:
-            return f"Start the replica on {node}: {start}"
+            return advice(f"Start the replica on {node}:", "group start", group=group)
         if _failure(resource):
-            return f"Fix the cause on {node}, then run: {start}"
+            return advice(f"Fix the cause on {node}, then run:", "group start", group=group)
     if resource is None or replica.role != REPLICA:
-        return f"See what the replica on {node} is waiting for: {command('explain', service.group.name)}"
+        return advice(f"See what the replica on {node} is waiting for:", "explain", name=service.group.name)
     if wrong := _wrong_address(config, service):
         return wrong[1]
-    return (
+    return advice(
         f"If it does not catch up, check {_channel(config, service, node)}, and the server and the disk of {node}, or"
-        f" restart the replica: {command('resource', 'restart', resource.name)}"
+        " restart the replica:",
+        "resource restart",
+        resource=resource.name,
     )
 
 
@@ -429,10 +435,10 @@ def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
     for each in service.replicas:
         if pending := pending_settings(each):
             group = config.groups[service.primary.group].name
-            cause, step = f"the server cannot reload {pending}", f"Switch over: {command('group', 'move', group)}"
+            cause, step = f"the server cannot reload {pending}", advice("Switch over:", "group move", group=group)
             if lowered := _LOWERED_SETTINGS.search(each.status):
                 cause += f", and a switchover cannot lower {lowered[1]}"
-                step = f"Restart the primary on its node: {restart_command(config, service.primary)}"
+                step = restart_advice("Restart the primary on its node:", config, service.primary)
             yield Problem(
                 code=RESTART_PENDING,
                 health=Health.DEGRADED,

@@ -30,6 +30,7 @@ from clussvc.model.properties import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time
+from clussvc.model.suggestions import advice
 
 NO_ENTRIES: Final = "The service log of {} has no entries for that time."
 LOOKBACK_MS: Final = 30_000
@@ -293,7 +294,9 @@ def _is_whole_object(change: ValueChange) -> bool:
     return change.name in ("Name", "NodeName") and None in (change.old, change.new)
 
 
-def describe_change(entry: HistoryEntry, change: ValueChange, undone_by: int = 0, *, with_undo: bool = True) -> str:
+def describe_change(
+    entry: HistoryEntry, change: ValueChange, undone_by: int = 0, *, with_undo: bool = True, lead: str = ""
+) -> str:
     """Describe who changed what, when and why, with the command that undoes it or the event that has undone it."""
     author, name = entry.record.author, change.name.removeprefix(PRIVATE)
     unset = "all nodes" if change.name == POSSIBLE_OWNERS else "nothing"
@@ -307,18 +310,16 @@ def describe_change(entry: HistoryEntry, change: ValueChange, undone_by: int = 0
     reason = f": {author.why}" if author.why else ", without giving a reason"
     if undone := undone_change(entry.record):
         reason = f", which undid change {undone}{reason if author.why else ''}"
-    sentence = f"{author.who} {what} at {format_time(entry.at_ms)}{reason}."
+    sentence = f"{lead}{author.who} {what} at {format_time(entry.at_ms)}{reason}."
     if undone_by:
         return f"{sentence} Event {undone_by} has undone this."
-    return f"{sentence} Undo: cluster config undo {entry.cursor}" if undoable and with_undo else sentence
+    return advice(f"{sentence} Undo:", "config undo", event=str(entry.cursor)) if undoable and with_undo else sentence
 
 
 def describe_suspect(suspect: Suspect) -> str:
     """Name a change as the likely cause of a failure, with the command that undoes it."""
-    return (
-        f"{suspect.change.object} failed to start after this change, which is the likely cause: "
-        f"{describe_change(suspect.entry, suspect.change)}"
-    )
+    lead = f"{suspect.change.object} failed to start after this change, which is the likely cause: "
+    return describe_change(suspect.entry, suspect.change, lead=lead)
 
 
 def by_relevance(

@@ -14,7 +14,6 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import format_time
-from clussvc.model.suggestions import command
 
 QUERIES_MAX: Final = 10
 """The limit of queries for one assessment, since each may scan the whole history. Further problems lack its facts."""
@@ -69,7 +68,7 @@ class RecordedHistory(History):
         when = format_time(entry.at_ms) + (f" ({author.why})" if author.why else "")
         return SuspectedChange(
             clause=f"{author.who} changed {change.name.removeprefix(PRIVATE)}{values} at {when}",
-            undo="" if MASK in str(change.old) else command("config", "undo", str(entry.cursor)),
+            event="" if MASK in str(change.old) else str(entry.cursor),
         )
 
     def value_in_use(self, resource: Resource, name: str) -> PropertyValue | None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from enum import Enum, unique
 from typing import Final
 
@@ -74,6 +76,38 @@ FLAGS: Final = {
 def command(*words: str) -> str:
     """Return a Linux-style ``cluster`` command line that can be pasted into a shell, for use in plain text."""
     return shlex.join(("cluster", *words))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Action:
+    """The command in which a sentence ends, for programs. The field names are public JSON keys."""
+
+    intro: str
+    """The words before the command."""
+    line: str
+    """The command for a shell."""
+    command: str
+    """Its words, such as ``node resume``."""
+    values: Mapping[str, str | bool] = field(hash=False)
+    """Its arguments by their names, and its options by their names without dashes."""
+
+
+class Advice(str):
+    """A sentence that ends in a command, and knows that command."""
+
+    __slots__ = ("action",)
+    action: Action
+
+
+def advice(intro: str, words: str, options: Mapping[str, str | bool] | None = None, /, **arguments: str) -> str:
+    """Return an Advice: the intro and a Linux-style command, whose arguments have their declared names."""
+    typed = [*words.split(), *arguments.values()]
+    for name, value in (options or {}).items():
+        typed += [f"--{name}", value] if isinstance(value, str) else [f"--{name}"]
+    line = command(*typed)
+    sentence = Advice(f"{intro} {line}".lstrip())
+    sentence.action = Action(intro=intro, line=line, command=words, values={**arguments, **(options or {})})
+    return sentence
 
 
 class Suggestion:

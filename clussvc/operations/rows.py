@@ -5,10 +5,19 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
+from clussvc import api
+from clussvc.api.roles import Role
 from clussvc.model.operations import Operation
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
+
+
+def required_role(operation: Operation) -> Role:
+    """Return the lowest role that may start or cancel such an operation."""
+    object_, _, method = operation.kind.partition(".")
+    declared = api.find(object_, method)
+    return declared.role if declared else Role.ADMINISTRATOR
 
 
 def operation_row(operation: Operation) -> OperationRow:
@@ -21,8 +30,10 @@ def operation_row(operation: Operation) -> OperationRow:
         "arguments": json.loads(operation.arguments),
         "author": operation.author.who,
         "role": operation.role,
+        "required_role": required_role(operation).word,
         "reason": operation.author.why,
         "locks": [str(lock) for lock in operation.locks],
+        "groups": [lock.name for lock in operation.locks if lock.kind == "group"],
         "status": operation.status.value,
         "ended": operation.ended,
         "steps": [step.name for step in operation.steps],

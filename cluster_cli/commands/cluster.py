@@ -97,6 +97,7 @@ def finish_upgrade(session: Session) -> Screen:
         if session.whatif:
             for warning in warnings:
                 session.note(warning)
+                session.require_force(warning)
         else:
             session.accept_risks(warnings)
         session.change(api.cluster.upgrade())

@@ -64,6 +64,7 @@ def list_(
 
         explain_no_match(session, only, follow=follow)
     if follow:
+        session.require_terminal()
         endless = itertools.chain(events, session.client.follow(cursor, only=only))
         as_json = (json.dumps(event, ensure_ascii=False) for event in endless)
         for line in as_json if session.json else _lines(session, endless):

@@ -52,6 +52,7 @@ def show(session: Session, device: str) -> Screen:
 @properties.SETTINGS
 @option("--node", NODE, "The node that it powers off.", required=True)
 @option("--agent", Word("agent"), "The fence agent, such as fence_ipmilan.", required=True)
+@properties.PARAMETERS
 @properties.SECRETS
 def create(
     session: Session,
@@ -61,12 +62,14 @@ def create(
     agent: str,
     secret: Sequence[str],
     secret_files: Sequence[str],
+    parameters: Sequence[Assigned] = (),
 ) -> Screen:
     """Create a fence device.
 
     NAME=VALUE sets a property of the device or a parameter of its agent.
     """
-    return create_with(session, device, node, agent, properties.of_new_object("fence", settings, secret, secret_files))
+    values = properties.of_new_object("fence", settings, secret, secret_files, parameters=parameters)
+    return create_with(session, device, node, agent, values)
 
 
 def create_with(session: Session, name: str, node: str, agent: str, values: Values) -> Screen:

@@ -83,6 +83,7 @@ def monitor(session: Session, once: bool) -> Screen:
     """Watch the owners of groups and the events, live."""
     from cluster_cli.monitor import command
 
+    session.require_terminal()
     return command.run(session, lambda group: explain(session, group).text, once=once)
 
 
@@ -134,6 +135,7 @@ def describe_simulation(data: Mapping[str, Any]) -> str:
 @option("--for", MEASURING_TIME, "Measure for this long; 10s by default. A longer run under load is better.", "seconds")
 def validate_timing(session: Session, seconds: int | None) -> Screen:
     """Measure heartbeat latency and jitter for a while, and recommend a timing profile."""
+    session.require_terminal()
     seconds = seconds or MEASURED_S
     session.call(api.cluster.measure_timing())
     session.progress(f"Measuring for {seconds} s ...")

@@ -100,6 +100,10 @@ class Time(Word):
             raise ValueError(f"{text!r} is not a time; {remedy}") from error
 
 
+class LocalFile(Word):
+    """A file or directory that the command itself reads or writes. The web console uploads or downloads it."""
+
+
 class NodePath(Word):
     """An absolute path on the nodes."""
 
@@ -129,7 +133,9 @@ NETWORK: Final = Word("network")
 DEVICE: Final = Word("device")
 TYPE: Final = Word("type")
 TEMPLATE: Final = Word("template")
-FILE: Final = Word("file")
+FILE: Final = LocalFile("file")
+LOCATION: Final = Word("file")
+"""A path or URL that is only passed to the service."""
 TEXT: Final = Word("text")
 PROPERTY: Final = Word("property")
 TIME: Final = Time("time")

@@ -56,6 +56,12 @@ def plan_of(session: Session, start: Start) -> OperationPreview:
 def _follow(session: Session, start: Start, limit_s: float | None, *, in_client: bool = False) -> OperationRow:
     session.begin_change()
     numbers: list[int] = []
+
+    def started(row: OperationRow) -> None:
+        numbers.append(row["number"])
+        if not row["ended"]:
+            session.operation_runs(row["number"])
+
     with _left_running(session, numbers):
         return client.perform(
             session.client,
@@ -65,13 +71,15 @@ def _follow(session: Session, start: Start, limit_s: float | None, *, in_client:
             limit_s=limit_s,
             in_client=in_client,
             show=session.progress,
-            started=lambda started: numbers.append(started["number"]),
+            started=started,
         )
 
 
 def _preview(session: Session, planned: OperationPreview) -> Screen:
     for note in (*planned["notes"], *planned["warnings"]):
         session.note(note)
+    for risk in planned["risks"]:
+        session.require_force(risk)
     session.change_many([Change(*change) for change in planned["changes"]])
     lines = [f"The {planned['description']} would have these steps: {', '.join(planned['steps'])}."]
     text = "\n".join([*lines, *(f"Warning: {risk}" for risk in planned["risks"]), "Nothing was changed."])
@@ -163,6 +171,7 @@ def _details(session: Session, row: OperationRow) -> Screen:
 @option("--timeout", SECONDS, "Wait at most this long.", "timeout_s")
 def wait(session: Session, number: int, timeout_s: int | None) -> Screen:
     """Show an operation's progress until it ends. The command fails unless it has succeeded."""
+    session.require_terminal()
     row = session.call(api.operation.show(number))
     row = client.follow(session.client, row, limit_s=timeout_s or session.limit_s(), show=session.progress)
     return _outcome(row, lambda _: Screen(text=f"The {row['description']} has succeeded.", data=row))

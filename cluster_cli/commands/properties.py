@@ -19,6 +19,7 @@ from cluster_cli.commands.declaration import argument, change, flag, option, que
 from cluster_cli.commands.kinds import (
     PROPERTY,
     SETTING,
+    LocalFile,
     Word,
 )
 from cluster_cli.commands.secret_values import Values
@@ -34,9 +35,12 @@ _MAY_STOP_GROUPS: Final = frozenset(
 """The common properties whose new value can stop a running group, or let a waiting group displace one."""
 
 SETTINGS: Final = argument("settings", SETTING, required=False, many=True)
+PARAMETERS: Final = option(
+    "--parameter", SETTING, "Set a private property that has the name of a common one.", "parameters", many=True
+)
 SECRET_FILE: Final = option(
     "--secret-file",
-    Word("name=file"),
+    LocalFile("name=file"),
     "Read a secret value from a file, or from standard input for -. Can be repeated.",
     "secret_files",
     many=True,
@@ -305,11 +309,13 @@ def of_new_object(
     secret: Sequence[str],
     secret_files: Sequence[str],
     quantities: Callable[[], Mapping[str, units.Quantity]] = dict,
+    parameters: Sequence[Assigned] = (),
 ) -> Values:
     """Split the settings of an object that is being created into common and private properties."""
     refuse_repetitions(settings)
     shared = [one for one in settings if is_common_name(kind, one.name)]
-    own = [one for one in settings if one not in shared]
+    own = [*(one for one in settings if one not in shared), *parameters]
+    refuse_repetitions(own)
     read = secret_values.read_files(secret_files, (one.name for one in own))
     private = converted(own, quantities() if has_units(own) else {})
     return Values(converted(shared, units.COMMON), [*private, *read], [*secret, *(one.name for one in read)])

@@ -14,6 +14,7 @@ from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import (
     FILE,
+    LOCATION,
     Amount,
     Choice,
     Word,
@@ -38,7 +39,7 @@ def show(session: Session) -> Screen:
 
 @change("quorum set")
 @argument("kind", Choice("majority", "local", "disk"), required=False)
-@option("--path", FILE, "The quorum disk: a device, a file on a share, or iscsi://HOST/TARGET/LUN.")
+@option("--path", LOCATION, "The quorum disk: a device, a file on a share, or iscsi://HOST/TARGET/LUN.")
 @option("--path-file", FILE, "Read the path from this file, because it contains a password.")
 @option("--max-log-size", Amount("size", "KiB"), "The maximum size of the Raft log on the quorum disk.")
 @option("--disk-lease", Word("duration"), "The duration of the disk lease, or auto.")
@@ -82,7 +83,7 @@ def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int)
 
 
 @change("quorum set-witness")
-@argument("location", FILE)
+@argument("location", LOCATION)
 @option("--credential-file", FILE, "Read the credential for a URL from this file; - is standard input.")
 def set_witness(session: Session, location: str, credential_file: str | None) -> Screen:
     """Break ties with a witness daemon, object storage or a directory on a share.

@@ -18,8 +18,8 @@ from cluster_cli import commands, render
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import (
-    FILE,
     GROUP,
+    LOCATION,
     NODE,
     RESOURCE,
     TEXT,
@@ -142,6 +142,7 @@ def show(session: Session, resource: str) -> Screen:
 @properties.SETTINGS
 @option("--group", GROUP, "The group that it belongs to.", required=True)
 @option("--type", TYPE, "Its type; see 'cluster type list'.", "type_", required=True)
+@properties.PARAMETERS
 @properties.SECRETS
 def create(
     session: Session,
@@ -151,10 +152,11 @@ def create(
     type_: str,
     secret: Sequence[str],
     secret_files: Sequence[str],
+    parameters: Sequence[Assigned] = (),
 ) -> Screen:
     """Create a resource, which stays offline."""
     values = properties.of_new_object(
-        "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, type_)
+        "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, type_), parameters
     )
     return create_with(session, resource, group, type_, values)
 
@@ -385,7 +387,7 @@ def checkpoints(session: Session, resource: str, encrypted: bool) -> Screen:
 
 @change("resource add-checkpoint")
 @_NAME
-@argument("path", FILE, many=True)
+@argument("path", LOCATION, many=True)
 @_ENCRYPTED
 def add_checkpoint(session: Session, resource: str, path: Sequence[str], encrypted: bool) -> Screen:
     """Make files or directories follow a resource to the next node."""
@@ -395,7 +397,7 @@ def add_checkpoint(session: Session, resource: str, path: Sequence[str], encrypt
 
 @change("resource remove-checkpoint")
 @_NAME
-@argument("path", FILE, many=True)
+@argument("path", LOCATION, many=True)
 @_ENCRYPTED
 def remove_checkpoint(session: Session, resource: str, path: Sequence[str], encrypted: bool) -> Screen:
     """Remove checkpoints."""

@@ -98,6 +98,7 @@ def add_over_ssh(session: Session, hosts: Sequence[str], port: str | None = None
     """Validate machines and make them nodes."""
     from cluster_cli.commands import provisioning
 
+    session.require_terminal()
     return provisioning.add(session, hosts, port, profile)
 
 

@@ -39,6 +39,7 @@ REPORT: Final = Table(
 @option("--for", SECONDS, "Run for this long, then finish the round; 1min by default.", "seconds")
 def stress(session: Session, names: Sequence[str], seconds: int | None) -> Screen:
     """Repeatedly fail, restart and move groups, and report the recovery times. Needs --force."""
+    session.require_terminal()
     seconds = 60 if seconds is None else seconds
     groups = [session.call(api.group.status(name))[0] for name in names]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):

@@ -20,6 +20,7 @@ from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session, UsageE
 
 WAIT_S: Final = 120.0
 """How long a start waits without ``/wait``. A stop waits for as long as the timeouts of the resources allow."""
+_RISK: Final = "All groups and the cluster service on all nodes would stop."
 _NO_SERVICE: Final = ("connection-lost", "service-not-running", "cannot-connect")
 
 
@@ -44,7 +45,9 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
         raise CommandFailed(50, message, "not-supported")
     limit_s = session.limit_s()
     interruptions = _interruptions(session)
-    if not session.whatif:
+    if session.whatif:
+        session.require_force(_RISK)
+    else:
         _confirm(session, interruptions)
     if session.whatif or session.confirmed:
         for interruption in interruptions:
@@ -77,7 +80,7 @@ def _interruptions(session: Session) -> list[str]:
 
 
 def _confirm(session: Session, interruptions: list[str]) -> None:
-    risk = " ".join(["All groups and the cluster service on all nodes would stop.", *interruptions])
+    risk = " ".join([_RISK, *interruptions])
     if session.on_risk == "warn" and not session.confirmed and (session.json or not impact.at_terminal()):
         raise CommandFailed(STATUS_CANCELLED, f"{risk} Nothing was changed; add /yes to do it.", "not-confirmed")
     if not session.confirmed:

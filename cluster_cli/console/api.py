@@ -1,4 +1,4 @@
-"""Request handlers of the web console. :mod:`cluster_cli.console.allowed` lists what a page may ask for."""
+"""Request handlers of the web console."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import connect
-from clussvc.api.requests import Query
 from cluster_cli import drawings
 from cluster_cli.commands import validate
-from cluster_cli.console import allowed, commands, fields, log_search, nlb_control, transfers
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.console import commands, fields, log_search, nlb_control
+from cluster_cli.console.session import PageSession, unknown_request
+from cluster_cli.session import Session
 
 GROUPS_SHOWN: Final = 100
 """How many groups a page lists. The others are found by searching."""
@@ -26,28 +26,21 @@ def call_service(socket_path: str, method: str, *args: Any, **kwargs: Any) -> An
 
 def answer(socket_path: str, session_id: str, address: str, request: Mapping[str, Any]) -> Any:
     """Answer a page's request on behalf of a session. Raises the same errors as commands."""
-    session = commands.PageSession(socket_path=socket_path, json=True, on_risk="proceed")
+    session = PageSession(socket_path, session_id, address)
     try:
-        session.client.always = {"behalf": [session_id, address]}
         match request:
             case {"leave": _}:
                 return session.call(api.upkeep.sign_out())
             case {"watch": [int(index), bool(holds_quorum), str(matching)]}:
                 return _watch(session, index, holds_quorum, matching)
-            case {"ask": [str(object_), str(method), *arguments]} if allowed.is_query(object_, method):
-                return session.call(Query(object_, method, tuple(arguments), {}))
-            case {"download": _}:
-                return transfers.download(session, request)
-            case {"upload": _}:
-                return transfers.upload(session, request)
+            case {"ask": [str(object_), str(method), *arguments]}:
+                return session.ask(object_, method, *arguments)
             case {"logs": dict(wanted)}:
                 return log_search.search(session, wanted)
-            case {"program": "nlb"}:
-                return nlb_control.run(session, request)
-            case {"words": [*words]}:
-                return commands.run(session, [words], request)
-            case {"lines": [*lines]}:
-                return commands.run(session, lines, request)
+            case {"commands": [{"nlb": str(command), "values": {"farm": str(farm), "host": str(host)}}]}:
+                return nlb_control.run(session, command, farm, host, request)
+            case {"commands": list()}:
+                return commands.run(session, request)
             case {"fields": [str(kind), *name]}:
                 return fields.describe(session, kind, *name)
             case {"group": str(name)}:
@@ -57,7 +50,7 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
             case {"file": "report"}:
                 found = [*session.call(api.insight.diagnose()), *session.call(api.insight.validate())]
                 return validate.report_page(session, "Report", found)
-        raise CommandFailed(87, "The console does not know this request; reload the page.", "bad-argument")
+        raise unknown_request()
     finally:
         session.close()
 

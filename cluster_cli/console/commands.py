@@ -1,114 +1,131 @@
-"""Runs the ``cluster`` command lines of a page, so that the command that a page shows is exactly what runs."""
+"""Runs or previews the commands of a page, and answers with their outcome and their equivalent in a terminal."""
 
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
-from clussvc.api.requests import Change
-from clussvc.model.security.secrets import MASK, looks_secret, masked_text
+from clussvc.admin.client import CommandRefused
+from clussvc.api.requests import Change, declaration_of
+from clussvc.model.errors import ClusterError
+from clussvc.model.security.secrets import MASK
 from cluster_cli import render
-from cluster_cli.commands import configuration, preview
-from cluster_cli.console import allowed, conflicts, quantities
-from cluster_cli.execution import run_command, with_secrets
-from cluster_cli.grammar.properties import values_of
-from cluster_cli.grammar.spec import Invocation
-from cluster_cli.grammar.syntax import parse
-from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, Session
+from cluster_cli.commands import configuration, preview, running
+from cluster_cli.console import conflicts, previews
+from cluster_cli.console.calls import Call
+from cluster_cli.console.confinement import confined
+from cluster_cli.console.session import OperationRuns, PageSession
+from cluster_cli.console.transfers import Transfers
+from cluster_cli.render import Screen
+from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, UsageError, WhatIfStop, report_of_error
 
 NOTES_MAX: Final = 20
+_NOTHING: Final = Screen(text="", data=None)
+_ENCRYPTED: Final = "The backup is encrypted. Enter its passphrase in the form, and review the restore again."
 
 
-class _Collected(Exception):
-    """Ends one command of several once its changes have been collected."""
+def run(session: PageSession, request: Mapping[str, Any]) -> dict[str, Any]:
+    """Run the request's ``commands``. Several are made as one change: all of them or none.
 
-
-class PageSession(Session):
-    """The session of one request. It keeps the notes of commands, and passes on the values that a form showed."""
-
-    shown: conflicts.Shown = ()
-    collecting = False
-
-    def change(self, change: Change) -> None:
-        super().change(conflicts.with_expected_values(self.shown, change))
-
-    def note(self, sentence: str) -> None:
-        self._notes.append(sentence)
-
-    def advise(self, sentence: str) -> None:
-        del sentence
-
-    def preview(self) -> Any:
-        if self.collecting:
-            raise _Collected
-        return super().preview()
-
-
-def run(session: PageSession, lines: Sequence[Sequence[object]], request: Mapping[str, Any]) -> dict[str, Any]:
-    """Run commands, preview them (``whatif``), or only check and format them (``echo``).
-
-    Several commands are made as one change: all of them or none.
+    With ``whatif`` they are only previewed, and with ``echo`` only checked and formatted.
     """
-    words = [[quantities.word_of(each) for each in line] for line in lines]
-    if not 0 < len(words) <= CHANGES_AT_ONCE:
-        raise CommandFailed(87, f"One change may have 1 to {CHANGES_AT_ONCE} commands.", "bad-argument")
-    commands = [parse(each) for each in words]
-    for each in commands:
-        allowed.check_command(each)
-    commands = [*map(with_secrets, commands)]
-    session.shown = request.get("unchanged", ())
-    session.reason, session.whatif = commands[0].argument("reason") or "", bool(request.get("whatif"))
-    conflicts.require_unchanged(session, session.shown)
-    if request.get("echo"):
-        screen = render.Screen(text="", data=None)
-    else:
-        screen = _run_together(session, commands) if commands[1:] else run_command(commands[0], session)
-    return reply(session, screen, "\n".join(map(_shown_command, words, commands)))
+    if not 0 < len(request["commands"]) <= CHANGES_AT_ONCE:
+        raise UsageError(f"One change may have 1 to {CHANGES_AT_ONCE} commands.")
+    session.reason, session.shown = str(request.get("reason", "")), request.get("unchanged", ())
+    session.whatif = bool(request.get("whatif") or request.get("echo"))
+    with contextlib.closing(Transfers(session)) as transfers:
+        try:
+            calls = [Call(command, transfers) for command in request["commands"]]
+            conflicts.require_unchanged(session.ask, session.shown)
+            with confined(str(session.socket_path), transfers.directory):
+                screen, changes = _run(session, calls, echo=bool(request.get("echo")))
+        except OperationRuns as started:
+            return {**reply(session, _NOTHING, _lines(session, calls, _NOTHING, [])), "operation": started.number}
+        except (CommandFailed, CommandRefused, ClusterError) as error:
+            report = report_of_error(error) if isinstance(error, ClusterError) else error.report
+            message = _ENCRYPTED if report.code == "passphrase-needed" else transfers.with_names(report.message)
+            raise CommandRefused(replace(report, message=message)) from error
+        answer = reply(session, screen, _lines(session, calls, screen, changes))
+        answer["notes"] = [*map(transfers.with_names, answer["notes"])]
+        return {**answer, "content": transfers.downloaded()}
 
 
-def reply(session: Session, screen: render.Screen, command: str) -> dict[str, Any]:
+def reply(session: PageSession, screen: Screen, command: str) -> dict[str, Any]:
     """Return the outcome of a command in the form that the confirmation dialog shows."""
     text, failed = render.printable(screen.text), screen.status not in (0, configuration.NOTHING_CHANGED)
     data = screen.data
-    if session.whatif and isinstance(data, dict) and "values" in data:
-        data = {**data, "values": quantities.with_fields(session, data["values"])}
+    if session.whatif and _has(screen, "values"):
+        data = {**data, "values": previews.with_fields(session, data["values"])}
     return {
         "command": command,
         "text": text,
         "data": data,
         "notes": [*dict.fromkeys(session.notes)][:NOTES_MAX],
+        "risks": [*dict.fromkeys(session.risks)][:NOTES_MAX],
         "status": screen.status,
         "problem": render.printable(screen.failure) or text if failed else "",
     }
 
 
-def _run_together(session: PageSession, commands: Sequence[Invocation]) -> render.Screen:
+def _run(session: PageSession, calls: Sequence[Call], *, echo: bool) -> tuple[Screen, list[Change]]:
+    """Return the screen, and the changes that were collected for it."""
+    first = calls[0]
+    if calls[1:]:
+        return _run_together(session, calls)
+    if not session.whatif:
+        return running.run(session, lambda: first.run(session)), []
+    if first.command.effect != "change":  # It has no dry run.
+        return _NOTHING, []
+    screen, changes = _dry_run(session, first, only_collect=echo)
+    if echo:
+        return _NOTHING, changes
+    return _preview(session, changes) if changes else screen, changes
+
+
+def _run_together(session: PageSession, calls: Sequence[Call]) -> tuple[Screen, list[Change]]:
+    if any(call.command.effect != "change" for call in calls):
+        raise UsageError("Only changes of the configuration can be combined.")
     changes: list[Change] = []
-    whatif, session.whatif, session.collecting = session.whatif, True, True
-    for command in commands:
-        with contextlib.suppress(_Collected):
-            run_command(command, session)
-        changes, session.collected = [*changes, *session.collected], []
-    session.whatif, session.collecting = whatif, False
+    whatif, session.whatif = session.whatif, True
+    for call in calls:
+        screen, collected = _dry_run(session, call, only_collect=True)
+        if _has(screen, "steps"):
+            raise UsageError(f"'{' '.join(call.command.path)}' has several steps, and cannot be combined.")
+        changes += collected
+    session.whatif = whatif
     if whatif:
-        session.collected = changes
-        return preview.what_if(session)
+        return _preview(session, changes), changes
+    if len(changes) > CHANGES_AT_ONCE:
+        raise UsageError(f"These commands make more than {CHANGES_AT_ONCE} changes; run them one by one.")
     session.change_many(changes)
-    return render.Screen(text="", data={"changed": True})
+    return Screen(text="", data={"changed": True}), changes
 
 
-def _shown_command(words: Sequence[str], command: Invocation) -> str:
-    """Format a command for a shell, with its secrets masked."""
-    marked = {each.casefold() for each in values_of(command).secret}
-    credential = command.argument("credential")
+def _dry_run(session: PageSession, call: Call, *, only_collect: bool) -> tuple[Screen, list[Change]]:
+    screen, session.only_collects = _NOTHING, only_collect
+    with contextlib.suppress(WhatIfStop):
+        screen = call.run(session)
+    changes, session.collected, session.only_collects = session.collected, [], False
+    return screen, changes
 
-    def masked(word: str) -> str:
-        if credential and word.endswith(f":{credential}"):
-            return word.removesuffix(credential) + MASK
-        name, sign, value = word.partition("=")
-        secret = name.casefold() in marked or (name.isidentifier() and looks_secret(name, value))
-        return f"{name}={MASK}" if sign and secret else masked_text(word)
 
-    return shlex.join(["cluster", *map(masked, words)])
+def _preview(session: PageSession, changes: Sequence[Change]) -> Screen:
+    session.collected = [*changes]
+    return preview.what_if(session)
+
+
+def _lines(session: PageSession, calls: Sequence[Call], screen: Screen, changes: Sequence[Change]) -> str:
+    """Return the equivalent commands, with --force if a terminal would refuse them without it."""
+    is_risky = _has(screen, "impact") and screen.data["impact"]["risky"]
+    # For a change with its own argument "force", the option overrides a check that the console has not overridden.
+    overrides = any("force" in declaration_of(change).parameters for change in changes)
+    force = bool(session.risks) or (is_risky and not overrides)
+    values = screen.data["values"] if _has(screen, "values") else ()
+    secret = [value["name"].removeprefix(previews.PRIVATE) for value in values if value["new"] == MASK]
+    return "\n".join(call.line(reason=session.reason, force=force, secret=secret) for call in calls)
+
+
+def _has(screen: Screen, key: str) -> bool:
+    return isinstance(screen.data, dict) and key in screen.data

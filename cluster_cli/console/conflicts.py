@@ -7,14 +7,13 @@ service, which compares them in the same log entry.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.api.arguments import assigned
-from clussvc.api.requests import Change, Query
+from clussvc.api.requests import Change
 from clussvc.model.security.secrets import MASK
-from cluster_cli.console import allowed
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import CommandFailed
 
 Shown = Sequence[Mapping[str, Any]]
 
@@ -26,15 +25,13 @@ _COMPARED_BY_SERVICE: Final = {
 """The changes that take expected values, with the query that lists those values."""
 
 
-def require_unchanged(session: Session, shown: Shown) -> None:
+def require_unchanged(query: Callable[..., Any], shown: Shown) -> None:
     """Raise CommandFailed if a value is no longer the one that the page showed."""
     answers: dict[tuple[str, ...], Any] = {}
     for each in shown:
-        object_, method, *arguments = ask = tuple(map(str, each["ask"]))
-        if not allowed.is_query(object_, method):
-            raise CommandFailed(87, "The console does not know this request; reload the page.", "bad-argument")
+        _, method, *arguments = ask = tuple(map(str, each["ask"]))
         if ask not in answers:
-            answers[ask] = session.call(Query(object_, method, tuple(arguments), {}))
+            answers[ask] = query(*ask)
         present = _value(answers[ask], each.get("name"))
         if present != each["value"]:
             what = f"{each.get('name') or f'the {method}'} of {arguments[0] if arguments else 'the cluster'}"

@@ -13,7 +13,6 @@ import os
 import select
 import socket
 import ssl
-import sys
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -26,11 +25,11 @@ from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
 from clussvc.http_server import HttpServer, Limits, Request, Response
 from clussvc.model.errors import ClusterError
 from cluster_cli.console import api
+from cluster_cli.console.confinement import take_standard_streams
 from cluster_cli.console.identity import ServerIdentity
 from cluster_cli.console.passwords import TooManyAttempts, by_password, is_still_allowed
 from cluster_cli.console.slots import Slots
 from cluster_cli.console.tokens import Grant, TokenStore
-from cluster_cli.grammar.syntax import SyntaxProblem
 from cluster_cli.session import CommandFailed
 
 PAGES: Final = Path(__file__).with_name("pages")
@@ -201,7 +200,7 @@ class Console:
             ended = refused.report.code == "session-ended" or "leave" in request
             problem = {"error": refused.report.message, "code": refused.report.code}
             return self._unauthorized(SESSION_ENDED) if ended else (200, problem)
-        except (ClusterError, SyntaxProblem) as error:
+        except ClusterError as error:
             return 200, {"error": error.message}
         return self._unauthorized(SESSION_ENDED) if "leave" in request else (200, {"ok": answer})
 
@@ -237,20 +236,25 @@ def main() -> None:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, 0)
         Path("/proc/self/oom_score_adj").write_text("0")
-    settings = json.loads(sys.stdin.readline())
+    orders, replies = take_standard_streams()
+    settings = json.loads(orders.readline())
     try:
         console = Console(settings)
     except (OSError, ValueError, OverflowError, ClusterError) as error:
-        print(json.dumps({"error": f"{error}; see the properties ConsolePort and ConsoleCertificate"}), flush=True)
+        print(
+            json.dumps({"error": f"{error}; see the properties ConsolePort and ConsoleCertificate"}),
+            file=replies,
+            flush=True,
+        )
         return
-    print("{}", flush=True)
+    print("{}", file=replies, flush=True)
     while settings["stays"] or time.monotonic() < console.used_s + UNUSED_S:
-        if select.select([sys.stdin], [], [], 60)[0]:
-            if not (body := json.loads(sys.stdin.readline() or "{}")):
+        if select.select([orders], [], [], 60)[0]:
+            if not (body := json.loads(orders.readline() or "{}")):
                 return
             console.links.issue(Grant(body["link"], body["who"]), body["ticket"])
             console.used_s = time.monotonic()
-            print(json.dumps(console.served()), flush=True)
+            print(json.dumps(console.served()), file=replies, flush=True)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Runs the ``nlb`` commands that control the hosts of a load-balanced cluster, for the web console."""
+"""Controls a host of a load-balanced cluster, for the web console."""
 
 from __future__ import annotations
 
@@ -6,33 +6,31 @@ import contextlib
 import shlex
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
-from cluster_cli.commands import preview
+from clussvc import api
+from cluster_cli.commands import common, preview
 from cluster_cli.console import commands
-from cluster_cli.nlb import commands as nlb_commands
-from cluster_cli.nlb.syntax import parse
+from cluster_cli.console.session import PageSession
+from cluster_cli.nlb.commands import control_hosts, describe_control
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session, WhatIfStop
-
-COMMANDS: Final = ("start", "stop", "drainstop", "suspend", "resume")
+from cluster_cli.session import WhatIfStop
 
 
-def run(session: Session, request: Mapping[str, Any]) -> dict[str, Any]:
-    """Run or preview a command of the form ``COMMAND CLUSTER:HOST``, which may be followed by a reason."""
-    ((command, host, *reason),) = request["lines"]
-    invocation = parse([str(command), str(host)])
-    if invocation.command not in COMMANDS or invocation.options:
-        raise CommandFailed(5, "This command is only available in a terminal.", "access-denied")
-    session.reason, session.whatif = "".join(reason).removeprefix("/reason:"), bool(request.get("whatif"))
+def run(session: PageSession, command: str, farm: str, host: str, request: Mapping[str, Any]) -> dict[str, Any]:
+    """Run or preview a control command, such as ``drainstop``, for all port rules."""
+    session.reason, session.whatif = str(request.get("reason", "")), bool(request.get("whatif") or request.get("echo"))
+    cluster = common.single(session.call(api.nlb.clusters(farm)))
     with contextlib.suppress(WhatIfStop):
-        screen = nlb_commands.run(invocation, session)
+        screen = describe_control(command, [(cluster, control_hosts(session, cluster["name"], command, host))])
     if session.collected:
         screen = _preview(session)
-    return commands.reply(session, screen, shlex.join(["nlb", command, host]))
+    address = cluster["cluster_ip"]
+    scope = f"[{address}]:{host}" if ":" in address else f"{address}:{host}"
+    return commands.reply(session, screen, shlex.join(["nlb", command, scope]))
 
 
-def _preview(session: Session) -> Screen:
+def _preview(session: PageSession) -> Screen:
     """Return only the warnings. A host's state is not a setting, and it interrupts clients without stopping a group."""
     screen = preview.what_if(session)
     impact = screen.data.get("impact")

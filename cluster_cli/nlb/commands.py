@@ -17,9 +17,10 @@ from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change, Query
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
+from clussvc.nlb.config.port_rule import RuleScope
 from cluster_cli import render
 from cluster_cli.nlb import health, waiting
-from cluster_cli.nlb.syntax import COMMANDS, ArgumentShape, NlbInvocation
+from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, ArgumentShape, NlbInvocation
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, wait_limit
 
@@ -99,19 +100,27 @@ def _is_answering_host(cluster: Mapping[str, Any], wanted: str) -> bool:
 
 
 def _control(invocation: NlbInvocation, session: Session) -> Screen:
-    waits = "wait" in invocation.options
+    command, waits = invocation.command, "wait" in invocation.options
     limit_s = wait_limit(invocation.options.get("wait"), given=waits, default_s=None)
     deadline_s = None if limit_s is None else time.monotonic() + limit_s
     session.confirmed = session.confirmed or "yes" in invocation.options
     clusters = _clusters(invocation, session)
     if waits:
         session.call(api.nlb.health(clusters[0]["name"]))  # Refuse before the change if the node cannot report it.
-    results = [(cluster, _command(invocation, session, cluster)) for cluster in clusters]
+    results = [
+        (cluster, control_hosts(session, cluster["name"], command, _host(invocation, cluster), invocation.ports))
+        for cluster in clusters
+    ]
+    if waits:
+        results = [(cluster, _drained(session, cluster["name"], answers, deadline_s)) for cluster, answers in results]
+    return describe_control(command, results)
+
+
+def describe_control(command: str, results: Iterable[tuple[Mapping[str, Any], list[dict[str, Any]]]]) -> Screen:
+    """Show the result of a control command for each cluster and host."""
     blocks, data, worst = [], [], 0
     for cluster, answers in results:
-        if waits:
-            answers = _drained(session, cluster["name"], answers, deadline_s)
-        lines = [_done_line(invocation.command, one) for one in answers]
+        lines = [_done_line(command, one) for one in answers]
         blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
         data.append({"cluster": cluster["cluster_ip"], "hosts": answers})
         worst = worst or next((one["status"] for one in answers if one["status"] not in (OK, ALREADY, DRAIN_STOP)), 0)
@@ -130,9 +139,11 @@ def _drained(
     return [one | results.get(one["node"], {}) for one in answers]
 
 
-def _command(invocation: NlbInvocation, session: Session, cluster: Mapping[str, Any]) -> list[dict[str, Any]]:
+def control_hosts(
+    session: Session, name: str, command: str, host: str, ports: RuleScope = EVERY_RULE
+) -> list[dict[str, Any]]:
     """Run a control command, and return the result for each host. Retries if the state changed after it was read."""
-    parts = (cluster["name"], invocation.command, _host(invocation, cluster), invocation.ports.text())
+    parts = (name, command, host, ports.text())
     attempt = 1
     while True:
         answers: list[dict[str, Any]] = [*map(dict, session.call(api.nlb.judge(*parts)))]

@@ -10,9 +10,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from clussvc import api
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
+from clussvc.api.requests import Change, Query
 from clussvc.comms.authority import Authority, new_signing_request
 from cluster_cli.console.main import Console
 from cluster_cli.console.tokens import Grant
@@ -50,16 +52,16 @@ class FakeConsole:
     def query(self, object_: str, method: str, *args: Any) -> Any:
         """Call a method of the API beside the console."""
         with contextlib.closing(Session(socket_path=self.socket, json=True)) as session:
-            return session.call(object_, method, *args)
+            return session.call(Query(object_, method, args, {}))
 
     def add_groups(self, names: Iterable[str]) -> None:
         """Create many empty groups. The fake cluster places them all at the end, which is much faster."""
         self.access.hold = True
-        self.change_many([("Group", "create", name) for name in names])
+        self.change_many([api.group.create(name) for name in names])
         self.access.hold = False
         self.access.settle()
 
-    def change_many(self, changes: list[tuple[Any, ...]]) -> None:
+    def change_many(self, changes: list[Change]) -> None:
         """Make many changes beside the console, in batches."""
         with contextlib.closing(Session(socket_path=self.socket, on_risk="proceed")) as session:
             session.change_many(changes)

@@ -101,7 +101,7 @@ def test_no_request_is_missing_from_a_syntax(entries):
     assert missing == WITHOUT_A_COMMAND.keys()
 
 
-@pytest.mark.parametrize("package", ["commands", "postgresql", "output", "http_api"])
+@pytest.mark.parametrize("package", ["commands", "postgresql", "output", "http_api", "console"])
 def test_shared_code_knows_no_syntax(package):
     syntaxes = ("click", "cluster_cli.grammar", "cluster_cli.verbs", "cluster_cli.execution")
     modules = [module for module in MODULES if is_within(module, f"cluster_cli.{package}")]

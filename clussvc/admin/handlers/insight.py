@@ -47,7 +47,7 @@ from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import ResourceState
-from clussvc.model.suggestions import command
+from clussvc.model.suggestions import Advice, command
 from clussvc.model.tags import tag_of
 
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ class InsightHandler(Handler):
             parts = [("", list(self._explain_node_or_network(target, about, at_ms)))]
         if isinstance(target, Node) and not (about or at_ms):
             parts = [*parts[:1], *self._links(target), *parts[1:]]
-        result: Explained = {"kind": tag_of(type(target)).lower() if target else "cluster", "parts": parts}
+        result = _explained(tag_of(type(target)).lower() if target else "cluster", parts)
         notes = list(self._namesakes(name, result["kind"])) if target and not kind else []
         return {**result, "notes": notes} if notes else result
 
@@ -408,6 +408,13 @@ def _period_problem(since_ms: int, until_ms: int, now_ms: int) -> str:
         return f"The period begins in the future; it is now {format_time(now_ms)}. Give an earlier start."
     start, end = format_time(since_ms), format_time(until_ms)
     return f"The period begins at {start}, which is not before its end at {end}. Give an earlier start or a later end."
+
+
+def _explained(kind: str, parts: Sections) -> Explained:
+    result: Explained = {"kind": kind, "parts": [(title, [*map(str, lines)]) for title, lines in parts]}
+    if actions := {str(line): encoded(line.action) for _, lines in parts for line in lines if isinstance(line, Advice)}:
+        result["actions"] = actions
+    return result
 
 
 def _now_ms() -> int:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin.handlers.base import Exposed, Handler, Refused, answers, checked_arguments, makes, starts
-from clussvc.admin.roles import Role
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, Start, StartType, plain
 from clussvc.global_update.apply.operations import operation_not_found
@@ -20,7 +19,7 @@ from clussvc.global_update.updates import CancelOperation, StartOperation, Updat
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import OPERATIONS_LEVEL, Operation, find_operation
 from clussvc.model.reports import Report, bad_argument, needs_level
-from clussvc.operations.rows import operation_row
+from clussvc.operations.rows import operation_row, required_role
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow
@@ -71,9 +70,7 @@ class OperationHandler(Handler):
 
     @makes(api.operation.cancel)
     def cancel(self, number: int) -> Update:
-        object_, _, method = self._operation(number).kind.partition(".")
-        declared = api.find(object_, method)
-        self.require(declared.role if declared else Role.ADMINISTRATOR)
+        self.require(required_role(self._operation(number)))
         return CancelOperation(number=number, who=self.author.who)
 
     def _operation(self, number: int) -> Operation:

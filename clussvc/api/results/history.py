@@ -10,6 +10,7 @@ from clussvc.groups.impact.values import Impact
 from clussvc.insight.availability import GroupAvailability
 from clussvc.insight.findings import Finding
 from clussvc.insight.timeline import TimelineRow
+from clussvc.model.suggestions import Action
 
 AdoptionPlan = Encoded[Adoption]
 FindingRow = Encoded[Finding]
@@ -79,6 +80,7 @@ class Explained(TypedDict):
     kind: str
     parts: list[tuple[str, list[str]]]
     notes: NotRequired[list[str]]
+    actions: NotRequired[dict[str, Encoded[Action]]]
 
 
 class ShutdownCheck(TypedDict):

@@ -14,7 +14,10 @@ class OperationError(TypedDict):
 
 
 class OperationRow(TypedDict):
-    """One operation. ``number`` is 0 if the client ran it, below functional level 3."""
+    """One operation. ``number`` is 0 if the client ran it, below functional level 3.
+
+    ``required_role`` may start and cancel it, and ``groups`` are the groups among its locks.
+    """
 
     number: int
     kind: str
@@ -22,8 +25,10 @@ class OperationRow(TypedDict):
     arguments: dict[str, Any]
     author: str
     role: str
+    required_role: str
     reason: str
     locks: list[str]
+    groups: list[str]
     status: Literal["running", "rolling-back", "succeeded", "cancelled", "rolled-back", "failed"]
     ended: bool
     steps: list[str]

@@ -5,6 +5,7 @@
 import { networks } from "./views/cluster/networks.js";
 import { node } from "./views/cluster/node.js";
 import { nodes } from "./views/cluster/nodes.js";
+import { operations } from "./views/cluster/operations.js";
 import { quorum } from "./views/cluster/quorum.js";
 import { group } from "./views/groups/group.js";
 import { groups } from "./views/groups/list.js";
@@ -26,6 +27,7 @@ export const PAGES = [
   { id: "resource", parent: "groups", view: resource },
   { id: "new", parent: "groups", view: newGroup },
   { id: "load-balancing", title: "Load balancing", icon: "balance", section: "", view: loadBalancing },
+  { id: "operations", title: "Operations", icon: "restart", section: "", view: operations },
 
   { id: "nodes", title: "Nodes", icon: "node", section: "Cluster", view: nodes },
   { id: "node", parent: "nodes", view: node },

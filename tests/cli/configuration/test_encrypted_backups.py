@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import contextlib
 import gzip
 import io
 import socket
@@ -14,13 +13,14 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.admin.console_sessions import LINK
+from clussvc.admin.roles import Caller, Role
 from clussvc.comms.authority import Authority
 from clussvc.model.ids import ClusterId
 from clussvc.service.main import main
 from clussvc.setup import age
 from clussvc.setup.backup import KEYS, Backup, encrypt_backup, pack_backup
-from cluster_cli.console import transfers
-from cluster_cli.session import Session
+from cluster_cli.console.api import answer, call_service
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 from tests.unit.groups import samples
@@ -62,12 +62,17 @@ def test_the_linux_style_and_standard_input(cluster, monkeypatch):
 
 
 def test_the_console_downloads_and_uploads_an_encrypted_backup(cluster):
-    with contextlib.closing(Session(socket_path=cluster.socket)) as session:
-        content = base64.b64decode(transfers.download(session, {"download": "backup", "passphrase": "ö 1"})["content"])
-        assert age.is_encrypted(content)
-        cluster("res APP /delete")
-        packed = base64.b64encode(gzip.compress(content)).decode()
-        transfers.upload(session, {"upload": "restore", "content": packed, "passphrase": "ö 1", "lines": [[]]})
+    link = cluster.access.console_sessions().begin(Caller(who="ann", role=Role.ADMINISTRATOR), LINK)
+    session = call_service(cluster.socket, "sign_in", "127.0.0.1", link=link.id)["session"]
+
+    def run(command, file):
+        values = {"file": {"name": "b.age", **file}, "passphrase-file": {"name": "pass", "text": "ö 1"}}
+        return answer(cluster.socket, session, "127.0.0.1", {"commands": [{"command": command, "values": values}]})
+
+    content = base64.b64decode(run("config backup", {})["content"])
+    assert age.is_encrypted(content)
+    cluster("res APP /delete")
+    run("config restore", {"content": base64.b64encode(gzip.compress(content)).decode()})
     assert cluster.resource("APP")
 
 

@@ -99,7 +99,7 @@ def test_pasted_spaces_are_dropped_and_doubtful_values_get_a_warning(console, pa
     expect_text(page, "10.99.0.5 of SHOP IP is on none of the cluster's networks (10.0.0.0/24)", "dialog .notice.warn")
     confirm(page, "Create")
     assert command_line(console, "SHOP Program") == "serve"
-    assert "/online" not in page.locator("#toasts").inner_text()
+    assert "group start" not in page.locator("#toasts").inner_text()
     press(page, "Edit SHOP Program")
     page.get_by_label("CommandLine").fill(" serve more ")
     save(page)
@@ -166,7 +166,7 @@ def test_a_session_ends_in_the_middle_of_a_form(console, page):
     begin_edit(page, "mine")
     press(page, "Review")
     page.get_by_label("Reason").fill("CHG-17")
-    expect_text(page, "/reason:CHG-17", "dialog")
+    expect_text(page, "--reason CHG-17", "dialog")
     console.access.console_sessions().end_all()
     expect_text(page, "Your session has ended", "dialog.sign-in")
     expect_text(page, "Your input is kept", "dialog.sign-in")

@@ -13,7 +13,7 @@ from clussvc.admin.roles import Role
 from clussvc.fencing.catalogue import ParameterHelp
 from clussvc.model.view import Channel, LinkFault
 from clussvc.service.workers.sampler import Sampler
-from cluster_cli.grammar.syntax import parse
+from cluster_cli.verbs import program
 from tests.cli.fake_access import START_MS
 from tests.lab import browser
 from tests.lab.browser import choose, confirm, expect_text, open_page, press, save
@@ -122,16 +122,12 @@ def test_adding_a_node_shows_a_command_that_can_be_pasted(console, page):
     press(page, "Add node")
     page.get_by_label("Node name").fill("NODE4")
     page.get_by_label("Addresses").fill("10.0.0.4, fd00::4")
-    expect_text(page, "cluster /addnodes:NODE4 /validfor:3600", "dialog")
+    expect_text(page, "cluster node add NODE4 --valid-for 1h", "dialog")
     assert not console.access.config().tokens
     press(page, "Issue token")
     expect_text(page, "Run this command there", "dialog")
-    command = parse(shlex.split(page.locator("dialog pre").first.inner_text())[1:])
-    assert [command.argument(each) for each in ("join", "node", "ipaddress")] == [
-        "clj1-NODE4",
-        "NODE4",
-        "10.0.0.4,fd00::4",
-    ]
+    values = program.parameters(shlex.split(page.locator("dialog pre").first.inner_text())[1:])
+    assert (values["token"], values["node"], values["address"]) == ("clj1-NODE4", "NODE4", ("10.0.0.4,fd00::4",))
     assert len(console.access.config().tokens) == 1
 
 
@@ -181,7 +177,7 @@ def test_the_witness_and_the_quorum_mode_are_changed(console, page):
     page.get_by_label("Witness location").fill("witness://third")
     page.get_by_label("Credential", exact=True).fill("typed=secret")
     press(page, "Review")
-    expect_text(page, "cluster /quorum /witness:witness://third '/credential:***'", "dialog")
+    expect_text(page, "cluster quorum set-witness witness://third --credential-file CREDENTIAL-FILE", "dialog")
     confirm(page)
     assert console.access.config().witness_credential == "typed=secret"
     expect(card(page, "Votes")).to_contain_text("witness://third")
@@ -194,7 +190,7 @@ def test_the_witness_and_the_quorum_mode_are_changed(console, page):
     page.get_by_label("Mode", exact=True).select_option("Quorum disk")
     page.get_by_label("Disk", exact=True).fill("/dev/shared")
     press(page, "Review")
-    expect_text(page, "cluster /quorum:disk /path:/dev/shared", "dialog")
+    expect_text(page, "cluster quorum set disk --path /dev/shared", "dialog")
     confirm(page)
     assert any(getattr(each, "quorum", None) for each, _ in console.access.executed)
 
@@ -213,7 +209,7 @@ def test_a_fence_device_is_created_edited_tested_used_and_deleted(console, page)
     page.get_by_label("Agent", exact=True).select_option("fence_ipmilan")
     browser.check_accessibility(page)
     press(page, "Review")
-    expect_text(page, "/agent:fence_ipmilan /priv ip=192.0.2.2 username=admin 'password=***'", "dialog")
+    expect_text(page, "BMC2 ip=192.0.2.2 username=admin 'password=***' --node NODE2 --agent fence_ipmilan", "dialog")
     expect(page.locator("dialog").last).not_to_contain_text("s3cret-word")
     confirm(page, "Create")
 
@@ -233,7 +229,7 @@ def test_a_fence_device_is_created_edited_tested_used_and_deleted(console, page)
     press(page, "Close")
 
     choose(page, "BMC2", "Fence NODE2")
-    expect_text(page, "cluster node NODE2 /fence", "dialog")
+    expect_text(page, "cluster node fence NODE2 --force", "dialog")
     assert ("BMC2", "off") not in console.access.switched
     page.get_by_label("Type NODE2 to confirm").fill("NODE2")
     confirm(page, "Fence")

@@ -31,7 +31,8 @@ def test_a_dependency_is_added_explained_and_removed(console, page):
 
     open_object(page, "Groups", "DB")
     choose(page, "DB", "Delete")
-    expect_text(page, "while it is in FirmLocalDependencies of APP", "body")
+    expect_text(page, "while it is in FirmLocalDependencies of APP", "dialog")
+    press(page, "Cancel")
     press(page, "Remove the dependency of APP on DB")
     confirm(page, "Remove")
     expect_text(page, "no providers or dependents")

@@ -31,7 +31,7 @@ def test_a_group_from_a_template_is_created_renamed_and_deleted(console, page):
     page.locator("[name=address]").fill("10.0.0.60/24")
     browser.check_accessibility(page)
     press(page, "Review")
-    expect_text(page, "cluster group SHOP /create /template:systemd-unit unit=nginx address=10.0.0.60/24", "dialog")
+    expect_text(page, "cluster group create SHOP unit=nginx address=10.0.0.60/24 --template systemd-unit", "dialog")
     confirm(page, "Create")
     assert values(console, "Resource", "private", "SHOP Service")["ServiceName"] == "nginx"
     expect_text(page, "Validated at")
@@ -156,7 +156,7 @@ def test_durations_and_sizes_have_units(console, page):
     page.get_by_label("KeepMB").fill("2GiB")
     press(page, "Review")
     expect_text(page, "→ 2 GiB", "dialog")
-    expect_text(page, "KeepMB=2048", "dialog")
+    expect_text(page, "KeepMB=2GiB", "dialog")
     confirm(page)
     open_page(page, "Validation")
     expect_text(page, "PendingTimeout from 3 min to 10 min", ".events")

@@ -42,7 +42,7 @@ def test_a_node_that_does_not_answer_shows_the_last_known_state(page):
     page.route("**/ask", lambda route: route.abort())
     page.get_by_label("Find a group").fill("A")  # This ends the long poll that is under way.
     expect_text(page, "This node does not answer", "header")
-    expect_text(page, "run 'cluster /console' on it", "header")
+    expect_text(page, "run 'cluster console' on it", "header")
     expect_text(page, "Last known:", ".headline.idle")
     page.unroute("**/ask")
     expect(page.locator(".headline")).to_have_class(re.compile("good"))

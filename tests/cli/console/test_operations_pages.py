@@ -194,7 +194,7 @@ def test_undo_keeps_later_changes_and_restore_shows_what_it_would_delete(console
     expect_text(page, "broken → serve", "dialog")
     press(page, "Cancel")
     press(page, f"Undo event {cursor}")
-    expect_text(page, f"cluster /undo:{cursor}", "dialog")
+    expect_text(page, f"cluster config undo {cursor}", "dialog")
     expect(page.locator("dialog")).not_to_contain_text("SHOP")
     assert command_line(console) == "broken"
     confirm(page, "Undo")
@@ -300,7 +300,7 @@ def test_access_is_granted_and_revoked(console, page):
     press(page, "Grant access")
     page.get_by_label("Name", exact=True).fill("bob <b>")
     page.get_by_label("Role").select_option("operator")
-    expect_text(page, "cluster admincert 'bob <b>' /role:operator", "dialog")
+    expect_text(page, "cluster certificate create 'bob <b>' --role operator", "dialog")
     assert console.query("Upkeep", "certificates") == []
     with zipfile.ZipFile(downloaded(page, "Issue certificate")) as archive:
         assert b"certificate of bob <b>\n" in map(archive.read, archive.namelist())

@@ -26,13 +26,18 @@ def test_authentication_and_roles(cluster, tmp_path):
     root = post("/enter", link)["ok"]["pass"]
     assert "already used" in post("/enter", link)["error"]
     assert "has ended" in post("/ask", {"ask": ["Node", "status"]}, visit="guess")["error"]
-    assert "in a terminal" in post("/ask", {"words": [f"/export:{tmp_path}/x"]}, visit=root)["error"]
+    export = {"command": "config export", "values": {"file": f"{tmp_path}/x"}}
+    assert "in a terminal" in post("/ask", {"commands": [export]}, visit=root)["error"]
+    for download in ("config backup", "log bundle"):  # This process has yet to import what they need.
+        command = {"command": download, "values": {"file": {"name": "x.zip"}}}
+        assert post("/ask", {"commands": [command]}, visit=root)["ok"]["content"].startswith("UEs")
     assert "is malformed" in post("/ask", [1], visit=root)["error"]
 
     cluster.command("admincert", "ann", "/role:read-only", f"/folder:{tmp_path}")
     ann = post("/enter", {}, "--cert", tmp_path / "certificate.pem", "--key", tmp_path / "key.pem")["ok"]["pass"]
     assert len(post("/ask", {"ask": ["Node", "status"]}, visit=ann)["ok"]) == 3
-    assert "operator" in post("/ask", {"words": ["group", "WEB", "/offline"]}, visit=ann)["error"]
+    stop = {"command": "group stop", "values": {"group": "WEB"}}
+    assert "operator" in post("/ask", {"commands": [stop]}, visit=ann)["error"]
 
     # Accounts that exist only on this lab node.
     hashed = subprocess.check_output(["openssl", "passwd", "-6", "right"], text=True).strip()

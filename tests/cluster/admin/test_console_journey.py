@@ -64,7 +64,7 @@ def create_group(page, name, template, **values):
     for field, value in values.items():
         page.locator(f"[name={field}]").fill(value)
     press(page, "Review")
-    expect_text(page, f"cluster group {name} /create /template:{template}", "dialog")
+    expect_text(page, re.compile(f"cluster group create {name} .* --template {template}"), "dialog")
     confirm(page, "Create")
     expect(page.get_by_role("heading", level=1)).to_have_text(name)
 
@@ -134,7 +134,7 @@ def move(page, group, node):
     if page.locator("main .stats a").inner_text() != node:
         press(page, f"Move {group}")
         page.get_by_label("Target node").select_option(node)
-        expect_text(page, f"/moveto:{node}", "dialog")
+        expect_text(page, f"cluster group move {group} {node}", "dialog")
         confirm(page, "Move")
     expect_text(page, re.compile(f"Observed stateOnline.*Node{node}"), "main .stats >> nth=0")
 
@@ -160,7 +160,7 @@ def move_web_service(lab, page):
     press(page, "Move WEB")
     page.get_by_label("Target node").select_option("NODE2")
     page.get_by_label("Reason").fill("a drill")
-    expect_text(page, "cluster group WEB /moveto:NODE2 '/reason:a drill'", "dialog")
+    expect_text(page, "cluster group move WEB NODE2 --reason 'a drill'", "dialog")
     expect_text(page, "WEB from NODE1 to NODE2", "dialog")
     assert VIP in lab[1].addresses(), "a preview must not move the group"
     browser.check_accessibility(page)

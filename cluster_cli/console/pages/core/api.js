@@ -4,16 +4,33 @@ import { forgetSession, session, sessionStarted } from "./session.js";
 
 const ROLES = ["read-only", "operator", "administrator"];
 const TIMEOUT_MS = 90_000;
-const CHANGE_TIMEOUT_MS = 1_800_000; // A rolling restart answers only after its last instance.
+const CHANGE_TIMEOUT_MS = 1_800_000; // Below functional level 3, the console itself runs an operation's steps.
+const OPERATION_POLL_MS = 1_000;
 
 export const may = (role) => ROLES.indexOf(session()?.role) >= ROLES.indexOf(role);
 export const query = (...request) => post({ ask: request });
 
-// Runs a command without a preview. Changes should go through confirm().
-export const run = (words) => post({ words });
+// A declared command with its named values; see console/calls.py.
+export const command = (words, values = {}) => ({ command: words, values });
 
-// Quotes a name that the command would otherwise read as an option.
-export const named = (name) => (/^[-/]/.test(name) ? `"${name}"` : name);
+// A command about one object, as in commandOn("group", "WEB", "move", { node }).
+export function commandOn(kind, name, verb, values = {}) {
+  if (kind === "cluster") return command(`config ${verb}`, values);
+  return command(`${kind} ${verb}`, { [kind === "fence" ? "device" : kind]: name, ...values });
+}
+
+// Runs a command without a preview. Changes should go through confirm().
+export const run = (call) => post({ commands: [call] });
+
+// Returns an operation once it has ended. The node may restart meanwhile, so a request without an answer is repeated.
+export async function operationEnded(number) {
+  for (;;) {
+    const operation = await query("Operation", "show", number).catch((error) => error);
+    if (operation.ended) return operation;
+    if (operation.code === "operation-not-found") throw operation;
+    await new Promise((resolve) => setTimeout(resolve, OPERATION_POLL_MS));
+  }
+}
 
 // Sends one request and returns { status, answer }.
 export async function send(path, body, { token = "", signal = AbortSignal.timeout(TIMEOUT_MS) } = {}) {

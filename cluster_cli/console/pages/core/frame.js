@@ -41,7 +41,7 @@ export function drawFrame() {
 function warning() {
   const { cluster, error } = state;
   if (error) {
-    const advice = "If the node has restarted, run 'cluster /console' on it and open the new link.";
+    const advice = "If the node has restarted, run 'cluster console' on it and open the new link.";
     return `${error} This page shows the last known state. ${advice} Otherwise try the console of another node.`;
   }
   if (!cluster || cluster.holds_quorum) return "";

@@ -43,7 +43,7 @@ export async function signInAtStart() {
 // Ends the session, and reloads the page so that none of its data stays in the tab.
 export async function signOut() {
   const { answer } = await send("/ask", { leave: true }, { token: session()?.pass }).catch(() => ({
-    answer: { error: "This node did not answer, so the session may still be valid; see 'cluster /sessions'." },
+    answer: { error: "This node did not answer, so the session may still be valid; see 'cluster session list'." },
   }));
   forgetSession();
   sessionStorage.setItem("signed-out", JSON.stringify(answer));
@@ -66,7 +66,7 @@ function linkForm() {
   return form(
     () => enter({ ticket: link.value.trim().split(TICKET).pop() }),
     h("p.muted", "Run this command on the node to get a one-time link. Open the link, or paste it here."),
-    codeBlock("cluster /console"),
+    codeBlock("cluster console"),
     field("Sign-in link", link),
     submitButton("Use link"),
   );

@@ -6,7 +6,7 @@ import {
 
 // load() returns the form:
 //   content      its fields
-//   lines()      the commands that make the change; none if nothing was edited
+//   commands()   the commands that make the change; none if nothing was edited
 //   unchanged()  the values that the change relies on (optional; see console/conflicts.py)
 //   rebase()     reloads those values after someone else has changed them, and keeps what was typed
 // `options` are passed to confirm().
@@ -38,10 +38,10 @@ export async function openEditor(title, load, options = {}) {
   }
 
   function review() {
-    const lines = editor.lines();
-    if (!lines.length) return tell(notice("idle", "You have not changed anything."));
+    const commands = editor.commands();
+    if (!commands.length) return tell(notice("idle", "You have not changed anything."));
     fill(problem);
-    confirm(title, () => lines, { ...options, unchanged: editor.unchanged?.(), failed, then });
+    confirm(title, () => commands, { ...options, unchanged: editor.unchanged?.(), failed, then });
   }
 
   fill(body, form(review, problem, editor.content, dialogButtons(cancel(), submitButton("Review"))));

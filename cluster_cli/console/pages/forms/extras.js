@@ -27,9 +27,6 @@ export function extraProperties() {
     element: h("div", list, h("p", button("Add parameter", add, { icon: "plus" }))),
     names: () => [...rows].map(nameOf),
     assignments: () => [...rows].map((row) => assignment({ name: nameOf(row) }, valueOf(row))),
-    options() {
-      const secrets = [...rows].filter((row) => row.secret.checked).map(nameOf);
-      return secrets.length ? [`/secret:${secrets.join(",")}`] : [];
-    },
+    secrets: () => [...rows].filter((row) => row.secret.checked).map(nameOf),
   };
 }

@@ -1,12 +1,12 @@
 // The form for a new resource. Its fields come from the declaration of the chosen type.
 
-import { named, post, query } from "../core/api.js";
+import { commandOn, post, query } from "../core/api.js";
 import { alarm, choice, field, fill, h } from "../widgets/index.js";
 import { Control, arranged } from "./controls.js";
 import { openEditor } from "./editor.js";
 import { extraProperties } from "./extras.js";
 import { selection } from "./selection.js";
-import { assignment } from "./values.js";
+import { assignment, privateSettings } from "./values.js";
 
 const FIRST_TYPE = "Generic Service";
 
@@ -16,17 +16,21 @@ async function typeForm({ name, description, extensible, required_dependencies: 
   const needs = required.length > 0 && ` It must depend on: ${required.join(", ")}.`;
   return {
     element: h("div", h("p.muted", description, needs), arranged(controls), extras?.element),
-    words() {
+    values(commonSpecs) {
       const set = controls.filter((each) => each.edited).map((each) => assignment(each.spec, each.value));
       set.push(...(extras?.assignments() ?? []));
-      return set.length ? ["/priv", ...set, ...(extras?.options() ?? [])] : [];
+      return { ...privateSettings(set, commonSpecs), secret: extras?.secrets() };
     },
   };
 }
 
 export function addResource(group) {
   const load = async () => {
-    const [types, { resources }] = await Promise.all([query("ResourceType", "types"), query("Group", "health", group)]);
+    const [types, { resources }, commonSpecs] = await Promise.all([
+      query("ResourceType", "types"),
+      query("Group", "health", group),
+      post({ fields: ["resource"] }),
+    ]);
     const [name, settings] = [h("input", { required: true, autocomplete: "off" }), h("div")];
     const isFree = (alias) => !types.some((each) => each.name.toLowerCase() === alias.toLowerCase());
     const type = choice(types.map((each) => each.aliases?.find(isFree) ?? each.name), FIRST_TYPE);
@@ -45,12 +49,12 @@ export function addResource(group) {
     };
     await type.onchange();
 
-    const target = () => ["resource", named(name.value.trim())];
+    const step = (verb, values) => commandOn("resource", name.value.trim(), verb, values);
     return {
       content: [field("Resource name", name), field("Type", type), settings, resources.length > 0 && providers.element],
-      lines: () => [
-        [...target(), "/create", `/group:${group}`, `/type:${type.value}`, ...(forms.get(type.value)?.words() ?? [])],
-        ...providers.selected().map((each) => [...target(), `/adddependency:${each}`]),
+      commands: () => [
+        step("create", { group, type: type.value, ...forms.get(type.value)?.values(commonSpecs) }),
+        ...providers.selected().map((provider) => step("add-dependency", { provider })),
       ],
     };
   };

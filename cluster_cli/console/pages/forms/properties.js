@@ -1,6 +1,6 @@
 // Editors for the common properties of any object, and for the private properties of a resource.
 
-import { named, post, query } from "../core/api.js";
+import { commandOn, post, query } from "../core/api.js";
 import { capitalized } from "../core/format.js";
 import { Control, arranged } from "./controls.js";
 import { openEditor } from "./editor.js";
@@ -24,18 +24,21 @@ export async function loadPrivate(name, type) {
 }
 
 // A field that was emptied is reset to its default.
-export function propertyForm({ ask, specs, lines }, target, option, extras = null) {
+export function propertyForm({ ask, specs, lines }, extras = null) {
+  const [object, method, name] = ask;
+  const step = (verb, values) =>
+    commandOn(object.toLowerCase(), name, verb, { ...values, private: method === "private" });
   const controls = specs.map((spec) => new Control(spec, valueIn(lines, spec.name)));
   const edited = () => controls.filter((each) => each.edited);
   return {
     content: [arranged(controls), extras?.element],
-    lines() {
+    commands() {
       const reset = edited().filter((each) => each.value === "").map((each) => each.spec.name);
       const set = edited().filter((each) => each.value !== "").map((each) => assignment(each.spec, each.value));
       set.push(...(extras?.assignments() ?? []));
       return [
-        set.length > 0 && [...target, option, ...set, ...(extras?.options() ?? [])],
-        reset.length > 0 && [...target, `${option}:${reset.join(",")}`, "/usedefault"],
+        set.length > 0 && step("set", { settings: set, secret: extras?.secrets() }),
+        reset.length > 0 && step("unset", { property: reset }),
       ].filter(Boolean);
     },
     unchanged: () => edited().map(({ spec, stored }) => ({ ask, name: spec.name, value: stored })),
@@ -47,9 +50,8 @@ export function propertyForm({ ask, specs, lines }, target, option, extras = nul
 }
 
 export function editProperties(kind, name = "") {
-  const target = kind === "cluster" ? [] : [kind, named(name)];
   const title = `${["group", "resource"].includes(kind) ? "Policies" : "Properties"} of ${name || "the cluster"}`;
-  const load = async () => propertyForm(await loadCommon(kind, name), target, "/prop");
+  const load = async () => propertyForm(await loadCommon(kind, name));
   return openEditor(title, load, { done: `${title} saved` });
 }
 
@@ -57,7 +59,7 @@ export function editResourceSettings(name, type) {
   const load = async () => {
     const loaded = await loadPrivate(name, type);
     const [{ extensible }] = await query("ResourceType", "types", type);
-    return propertyForm(loaded, ["resource", named(name)], "/priv", extensible ? extraProperties() : null);
+    return propertyForm(loaded, extensible ? extraProperties() : null);
   };
   return openEditor(`Settings of ${name}`, load, { done: `Settings of ${name} saved` });
 }
@@ -70,7 +72,7 @@ export function editPrivateProperties(kind, name, loadSpecs, options = {}) {
     const [known, lines] = await Promise.all([loadSpecs(), query(...ask)]);
     const others = lines.filter((line) => !known.some((each) => each.name === line.name));
     const specs = [...known.map((each) => ({ ...undeclared(each), ...each })), ...others.map(undeclared)];
-    return propertyForm({ ask, specs, lines }, [kind, named(name)], "/priv", extensible ? extraProperties() : null);
+    return propertyForm({ ask, specs, lines }, extensible ? extraProperties() : null);
   };
   return openEditor(`${title} of ${name}`, load, { done: `${title} of ${name} saved` });
 }

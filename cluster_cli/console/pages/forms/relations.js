@@ -1,6 +1,6 @@
 // Editors for preferred owners, possible owners and dependencies.
 
-import { named, query } from "../core/api.js";
+import { commandOn, query } from "../core/api.js";
 import { field, h } from "../widgets/index.js";
 import { openEditor } from "./editor.js";
 import { selection } from "./selection.js";
@@ -9,13 +9,13 @@ const namesOf = (answer) => answer.map((each) => each.name ?? each);
 const nodeNames = async () => namesOf(await query("Node", "status"));
 const without = (names, others) => names.filter((each) => !others.includes(each));
 
-// A form for a list of names. linesFor(wanted, stored) returns the commands.
-async function listForm(ask, legend, candidates, linesFor, options) {
+// A form for a list of names. commandsFor(wanted, stored) returns the commands.
+async function listForm(ask, legend, candidates, commandsFor, options) {
   let stored = namesOf(await query(...ask));
   const { element, selected, select } = selection(legend, candidates, stored, options);
   return {
     content: [element],
-    lines: () => linesFor(selected(), stored),
+    commands: () => commandsFor(selected(), stored),
     unchanged: () => [{ ask, name: null, value: stored }],
     async rebase() {
       // Take over what the other person added or removed, so that saving does not revert it.
@@ -27,24 +27,26 @@ async function listForm(ask, legend, candidates, linesFor, options) {
   };
 }
 
-const addAndRemove = (resource, what) => (wanted, stored) => [
-  ...without(wanted, stored).map((each) => ["resource", named(resource), `/add${what}:${each}`]),
-  ...without(stored, wanted).map((each) => ["resource", named(resource), `/remove${what}:${each}`]),
+const addAndRemove = (resource, what, key) => (wanted, stored) => [
+  ...without(wanted, stored).map((name) => commandOn("resource", resource, `add-${what}`, { [key]: name })),
+  ...without(stored, wanted).map((name) => commandOn("resource", resource, `remove-${what}`, { [key]: name })),
 ];
 
 export function editPreferredOwners(group) {
   const help = "The group runs on the first of these nodes that is available. It can still fail over to the others.";
-  const linesFor = (wanted, stored) =>
-    String(wanted) === String(stored) ? [] : [["group", named(group), `/setowners:${wanted.join(",") || '""'}`]];
+  const commandsFor = (wanted, stored) => {
+    const values = { node: wanted, none: !wanted.length };
+    return String(wanted) === String(stored) ? [] : [commandOn("group", group, "set-owners", values)];
+  };
   const load = async () =>
-    listForm(["Group", "owners", group], "Nodes", await nodeNames(), linesFor, { ordered: true, help });
+    listForm(["Group", "owners", group], "Nodes", await nodeNames(), commandsFor, { ordered: true, help });
   return openEditor(`Preferred owners of ${group}`, load);
 }
 
 export function editPossibleOwners(resource) {
   const help = "The resource, and therefore its group, runs only on these nodes.";
-  const load = async () =>
-    listForm(["Resource", "owners", resource], "Nodes", await nodeNames(), addAndRemove(resource, "owner"), { help });
+  const commandsFor = addAndRemove(resource, "owner", "node");
+  const load = async () => listForm(["Resource", "owners", resource], "Nodes", await nodeNames(), commandsFor, { help });
   return openEditor(`Possible owners of ${resource}`, load);
 }
 
@@ -56,13 +58,15 @@ export function editDependencies(resource, group) {
       query("Resource", "status", resource),
     ]);
     const expression = h("input.mono", { value: status.alternatives ?? "" });
-    const linesFor = (wanted, stored) => {
-      if (expression.value === expression.defaultValue) return addAndRemove(resource, "dependency")(wanted, stored);
+    const commandsFor = (wanted, stored) => {
       const text = expression.value || wanted.map((each) => `[${each}]`).join(" and ");
-      return [["resource", named(resource), `/setdependency:${text || '""'}`]];
+      if (expression.value !== expression.defaultValue && text) {
+        return [commandOn("resource", resource, "set-dependencies", { expression: text })];
+      }
+      return addAndRemove(resource, "dependency", "provider")(wanted, stored);
     };
     const others = without(namesOf(resources), [resource]);
-    const made = await listForm(["Resource", "dependencies", resource], "Depends on", others, linesFor, { help });
+    const made = await listForm(["Resource", "dependencies", resource], "Depends on", others, commandsFor, { help });
     const advice = "Such as [Disk] and ([IP 1] or [IP 2]). If you change it, it replaces the selection above.";
     const alternatives = [h("summary", "Alternatives"), field("Dependency expression", expression, advice)];
     made.content.push(h("details", { open: Boolean(status.alternatives) }, alternatives));

@@ -1,10 +1,9 @@
-// Conversion between property values, the text of a form field, and the words of a command.
+// Conversion between property values, the text of a form field, and the settings of a command.
 
 import { capitalized, exactly } from "../core/format.js";
 
 export const MASK = "***";
 const UNSET = 4_294_967_295;
-const FORMAT_SUFFIX = /:(binary|dword|(expand|multi)?str(ing)?|security|ularge)$/i;
 
 // A list has one item on each line.
 export function textOf(value) {
@@ -20,19 +19,17 @@ export function fieldText({ unit, unset, signed }, value) {
   return exactly(signed ? Number(text) | 0 : Number(text), unit);
 }
 
-// Protects a text from the command parser, which removes one pair of enclosing quotation marks.
-export function literal(text) {
-  if (/^"[^"]*"$/.test(text)) return `«${text}»`;
-  return /^[“„«»”].*[”“»«]$/s.test(text) ? `"${text}"` : text;
+// Returns the setting NAME=VALUE for the text of a field.
+export function assignment({ name, control }, text) {
+  if (control !== "list") return `${name}=${text}`;
+  const items = text.split("\n").map((each) => each.trim()).filter(Boolean);
+  return `${name}=${items.map((each) => (each.includes(",") && !each.includes('"') ? `"${each}"` : each)).join(",")}`;
 }
 
-// Returns the word NAME=VALUE for the text of a field. The server converts a value with a unit; see quantities.py.
-export function assignment({ name, control, unit = "", unset = "" }, text) {
-  if (unit || unset) return { name, text, unit, unset };
-  if (control !== "list") return `${name}=${literal(text)}${FORMAT_SUFFIX.test(text) ? ":string" : ""}`;
-  const items = text.split("\n").map((each) => each.trim()).filter(Boolean);
-  const joined = items.map((each) => (each.includes(",") && !each.includes('"') ? `"${each}"` : each)).join(",");
-  return `${name}=${joined}${FORMAT_SUFFIX.test(joined) ? ":multistring" : ""}`;
+// Sorts the private settings of a new object. One that has the name of a common property needs the option --parameter.
+export function privateSettings(assignments, commonSpecs) {
+  const isCommon = (text) => commonSpecs.some(({ name }) => text.toLowerCase().startsWith(`${name.toLowerCase()}=`));
+  return { settings: assignments.filter((text) => !isCommon(text)), parameter: assignments.filter(isCommon) };
 }
 
 // Formats a value for reading.

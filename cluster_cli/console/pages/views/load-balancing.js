@@ -57,18 +57,16 @@ const COMMANDS = [
   },
 ];
 
-// A renamed farm may have a colon in its name, and a node's name may look like a host number.
-function scopeOf({ cluster_ip: address }, { id, node }) {
-  return `${address.includes(":") ? `[${address}]` : address}:${/^[\d.]+$/.test(node) ? id : node}`;
-}
+// A node's name may look like a host number.
+const hostName = ({ id, node }) => (/^[\d.]+$/.test(node) ? String(id) : node);
 
 function hostActions(farm, host) {
   const drained = host.desired === "draining" && host.state === "stopped";
   const offered = COMMANDS.filter((each) => each.from.includes(drained ? "stopped" : host.desired));
   const subject = `${host.node} of ${farm.name}`;
   return offered.map(({ label, command, icon, intro, danger, done }) =>
-    action(label, [command, scopeOf(farm, host)], {
-      icon, intro, danger, label, subject, done: done && `${subject} ${done}`, extra: { program: "nlb" },
+    action(label, { nlb: command, values: { farm: farm.name, host: hostName(host) } }, {
+      icon, intro, danger, label, subject, done: done && `${subject} ${done}`,
     }),
   );
 }
@@ -107,7 +105,7 @@ function hostRow(farm, host) {
 // The headline already says that nobody is served, so that problem adds only its next step.
 function problem({ headline }, { health, cause, next_step: step }) {
   const tone = { failed: "bad", unknown: "idle" }[health] ?? "warn";
-  return notice(tone, h("p", cause === headline ? "New clients get no answer." : cause), nextStep(step));
+  return notice(tone, h("p", cause === headline ? "New clients get no answer." : cause), nextStep({ next_step: step }));
 }
 
 function problems(farm) {

@@ -3,6 +3,7 @@
 import { plural } from "../core/format.js";
 import { TONE_ICONS, h, icon, patch, stat, toneOf } from "../widgets/index.js";
 import { chartsCard } from "./cluster/charts.js";
+import { runningCard } from "./cluster/operations.js";
 import { groupList, newGroupButton } from "./groups/list.js";
 import { problemsCard } from "./groups/status.js";
 
@@ -63,7 +64,8 @@ export function overview(state) {
     content: [top, list.element, charts.element],
     draw() {
       const { health } = state;
-      patch(top, headline(state), figures(health), problemsCard(health.problems, health.problem_count, health.at_ms));
+      const problems = problemsCard(health.problems, health.problem_count, health.at_ms);
+      patch(top, headline(state), figures(health), runningCard(health), problems);
       list.draw();
     },
     close() {

@@ -1,6 +1,6 @@
-// The confirmation dialog. It previews a command with /whatif, shows its impact, and runs exactly that command.
+// The confirmation dialog. It previews a command, shows its impact, and runs exactly that command.
 
-import { may, post } from "../core/api.js";
+import { may, operationEnded, post } from "../core/api.js";
 import { fill, h, patch } from "../core/dom.js";
 import { button, submitButton } from "./buttons.js";
 import { dialog, dialogButtons } from "./dialogs.js";
@@ -13,22 +13,21 @@ import { toast } from "./toasts.js";
 const TYPING_PAUSE_MS = 150;
 const STILL_RUNNING = 997;
 
-// words() returns the arguments of a command, or a list of commands that are applied as one change.
+// commands() returns a command (see core/api.js), or a list of commands that are applied as one change.
 //
-// Options: `inputs` are fields that words() reads, and `intro` is shown above them. `label` names the confirming
-// button, and `done` is the message afterwards. The user must type the text `typed` to confirm. `preview: false` is for
-// commands without /whatif. `unchanged` lists what the page showed (see console/conflicts.py). then(reply) runs after
-// the change. failed(error) may take over an error by returning true, which closes the dialog. `extra` is added
-// to each request. `reason: false` is for commands that do not record one.
-export function confirm(title, words, options = {}) {
-  return new Confirmation(title, words, options).open;
+// Options: `inputs` are fields that commands() reads, and `intro` is shown above them. `label` names the confirming
+// button, `back` the other one, and `done` is the message afterwards. The user must type the text `typed` to confirm.
+// `preview: false` is for changes that cannot be simulated. `unchanged` lists what the page showed (see
+// console/conflicts.py). then(reply) runs after the change. failed(error) may take over an error by returning true,
+// which closes the dialog. `reason: false` is for commands that do not record one.
+export function confirm(title, commands, options = {}) {
+  return new Confirmation(title, commands, options).open;
 }
 
 // A button that opens the confirmation dialog; null if the user lacks the role.
-export function action(label, words, { icon, kind, subject = "", role = "operator", title, ...options } = {}) {
+export function action(label, call, { icon, kind, subject = "", role = "operator", title, ...options } = {}) {
   if (!may(role)) return null;
-  const line = typeof words === "function" ? words : () => words;
-  const onclick = () => confirm(title ?? `${label} ${subject}`.trim(), line, options);
+  const onclick = () => confirm(title ?? `${label} ${subject}`.trim(), () => call, options);
   return button(label, onclick, { icon, kind, subject });
 }
 
@@ -41,11 +40,11 @@ class Confirmation {
   turn = 0; // Counts previews, so that a late answer to an earlier one is ignored.
   timer = 0;
 
-  constructor(title, words, options) {
-    Object.assign(this, { title, words, options });
-    const { intro, inputs, typed, label = "Apply", danger } = options;
+  constructor(title, commands, options) {
+    Object.assign(this, { title, commands, options });
+    const { intro, inputs, typed, label = "Apply", back = "Cancel", danger } = options;
     this.yes = submitButton(label, danger ? "danger" : "primary");
-    this.no = button("Cancel", () => this.open.close());
+    this.no = button(back, () => this.open.close());
     this.form = form(
       () => this.apply(),
       { oninput: (event) => this.edited(event.target) },
@@ -65,10 +64,8 @@ class Confirmation {
   }
 
   request() {
-    const words = this.words();
-    const reason = this.reason.value.trim() ? [`/reason:${this.reason.value}`] : [];
-    const lines = (Array.isArray(words[0]) ? words : [words]).map((each) => [...each, ...reason]);
-    return { lines, unchanged: this.options.unchanged ?? [], ...this.options.extra };
+    const reason = this.reason.value.trim();
+    return { commands: [this.commands()].flat(), reason, unchanged: this.options.unchanged ?? [] };
   }
 
   edited(input) {
@@ -81,8 +78,13 @@ class Confirmation {
     this.timer = setTimeout(() => this.preview(), TYPING_PAUSE_MS);
   }
 
+  lacksValue() {
+    return [...this.form.elements].some((input) => input !== this.proof && input.validity.valueMissing);
+  }
+
   async preview({ keepProblem = false } = {}) {
     const turn = ++this.turn;
+    if (this.lacksValue()) return [this.problem, this.impact, this.command].forEach((part) => fill(part));
     const mode = this.options.preview === false ? { echo: true } : { whatif: true };
     const reply = await post({ ...this.request(), ...mode }).catch((error) => error);
     if (turn !== this.turn) return;
@@ -92,7 +94,7 @@ class Confirmation {
       return this.showError(reply);
     }
     if (!keepProblem) fill(this.problem);
-    this.yes.className = this.options.danger || isRisky(reply.data) ? "danger" : "primary";
+    this.yes.className = this.options.danger || isRisky(reply) ? "danger" : "primary";
     patch(this.impact, impactOf(reply));
     patch(this.command, h("div.caption", "Equivalent command"), codeBlock(reply.command));
   }
@@ -121,6 +123,7 @@ class Confirmation {
       return;
     }
     this.open.close();
+    if (reply.operation) return follow(this.title, done, reply, then);
     report(this.title, done, reply);
     then?.(reply);
   }
@@ -129,9 +132,21 @@ class Confirmation {
   setBusy(busy) {
     this.yes.disabled = true;
     this.yes.classList.toggle("busy", busy);
-    this.no.textContent = busy ? "Close" : "Cancel";
+    this.no.textContent = busy ? "Close" : (this.options.back ?? "Cancel");
     for (const input of this.form.querySelectorAll(".field")) input.inert = busy;
   }
+}
+
+// An operation continues in the cluster, and the pages show its progress. Its outcome arrives as a toast.
+async function follow(title, done, reply, then) {
+  toast(`${title}: started as operation ${reply.operation}`, { notes: reply.notes });
+  const operation = await operationEnded(reply.operation).catch((error) => ({ status: "unknown", error }));
+  if (operation.status === "succeeded") {
+    toast(done ?? `${title}: done`, { notes: reply.notes });
+    return then?.(reply);
+  }
+  const notes = [operation.error?.message, operation.left_behind].filter(Boolean);
+  toast(`${title}: ${operation.status.replace("-", " ")}`, { tone: operation.cancelled_by ? "warn" : "bad", notes });
 }
 
 function report(title, done, { status, problem, notes }) {

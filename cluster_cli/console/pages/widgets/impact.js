@@ -39,7 +39,7 @@ function reasonFor({ group }, { moves = [] }) {
   return planned && h("div.muted", `Because ${planned.because}.`);
 }
 
-// `field` describes the property, if the server knows it; see console/quantities.py.
+// `field` describes the property, if the server knows it; see console/previews.py.
 function valueText({ name, field }, value) {
   if (value === null) return name === "PossibleOwners" ? "all nodes" : "not set";
   if (Array.isArray(value) || value === "") return [value].flat().join(", ") || "empty";
@@ -65,11 +65,12 @@ function setting(change) {
 }
 
 // Whether the change would interrupt a service or lose something.
-export const isRisky = (data) => Boolean(data?.impact?.risky);
+export const isRisky = ({ data, risks }) => Boolean(data?.impact?.risky) || risks.length > 0;
 
-// Shows the reply to a command with /whatif.
-export function impactOf({ data, text, notes }) {
-  const remarks = notes.map((each) => notice("info", each));
+// Shows the reply to the preview of a command.
+export function impactOf({ data, text, notes, risks }) {
+  const others = notes.filter((note) => !risks.includes(note));
+  const remarks = [risks.map((risk) => notice("warn", risk)), others.map((note) => notice("info", note))];
   if (!Array.isArray(data?.values)) return [text && h("p.lines", text), remarks];
   if (!data.changed) return [notice("idle", "Nothing would change."), remarks];
   const { stops = [], starts = [], moves = [], deletes = [], warnings = [], quorum_lost } = data.impact ?? {};

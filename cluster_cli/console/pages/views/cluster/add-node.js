@@ -1,21 +1,21 @@
 // Adding a node: issues a join token, and shows the command to run on the new machine.
 
-import { may } from "../../core/api.js";
+import { command, may } from "../../core/api.js";
 import { duration } from "../../core/format.js";
 import { button, choice, codeBlock, confirm, field, h, notice, showDialog } from "../../widgets/index.js";
 
-const VALIDITY = [[600, "10 minutes"], [3_600, "1 hour"], [86_400, "1 day"], [604_800, "7 days"]];
+const VALIDITY = [["10m", "10 minutes"], ["1h", "1 hour"], ["1d", "1 day"], ["7d", "7 days"]];
 
 const quoted = (word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 function showJoinCommand({ node, token, valid_s: validS }, addresses) {
-  const words = ["cluster", `/join:${token}`, `/node:${node}`, `/ipaddr:${addresses}`];
-  const command = codeBlock(words.map(quoted).join(" "));
+  const words = ["cluster", "join", token, "--node", node, "--address", addresses];
+  const line = codeBlock(words.map(quoted).join(" "));
   showDialog(`Join ${node} to the cluster`, () => [
     h(
       "ol.steps",
       h("li", "Install the same release of clussvc on the new machine."),
-      h("li", `Run this command there as root, within ${duration(validS * 1_000)}:`, command),
+      h("li", `Run this command there as root, within ${duration(validS * 1_000)}:`, line),
       h("li", "Start the service there:", codeBlock("systemctl enable --now clussvc")),
     ),
     notice("warn", "The token works once and is not shown again. Anyone who has it can join the cluster."),
@@ -35,17 +35,15 @@ function addNode([{ name: peer, addresses: example }]) {
     pattern: "[0-9a-fA-F.:, ]+",
     title: "IP addresses, separated by commas",
   });
-  const validity = choice(VALIDITY, 3_600);
-  const wanted = () => name.value.trim();
-  const words = () => [wanted() ? `/addnodes:${wanted()}` : "/addnodes", `/validfor:${validity.value}`];
-  confirm("Add a node", words, {
+  const validity = choice(VALIDITY, "1h");
+  const call = () => command("node add", { name: name.value.trim(), "valid-for": validity.value });
+  confirm("Add a node", call, {
     intro: "This issues a join token. The cluster changes only when the new machine uses it.",
     inputs: [
       field("Node name", name),
       field("Addresses", addresses, `One for each network, in the same order as on ${peer}: ${example.join(", ")}.`),
       field("The token is valid for", validity),
     ],
-    preview: false,
     label: "Issue token",
     done: "The join token was issued",
     then: ({ data }) => showJoinCommand(data[0], addresses.value.split(/[, ]+/).filter(Boolean).join(",")),

@@ -1,10 +1,10 @@
 // The forms of fence devices. Their fields come from the metadata of the agent.
 
-import { named, post, query } from "../../core/api.js";
+import { commandOn, post, query } from "../../core/api.js";
 import { Control, arranged } from "../../forms/controls.js";
 import { openEditor } from "../../forms/editor.js";
 import { editPrivateProperties } from "../../forms/properties.js";
-import { assignment } from "../../forms/values.js";
+import { assignment, privateSettings } from "../../forms/values.js";
 import { alarm, choice, field, fill, h } from "../../widgets/index.js";
 
 const FIRST_AGENT = "fence_ipmilan";
@@ -27,9 +27,8 @@ function specsOf({ parameters }) {
   return parameters.map((each) => specOf(each, usual)).sort((one, other) => rank(one) - rank(other));
 }
 
-function assignments(option, controls) {
-  const set = controls.filter((each) => each.edited).map((each) => assignment(each.spec, each.value));
-  return set.length ? [option, ...set] : [];
+function assignments(controls) {
+  return controls.filter((each) => each.edited).map((each) => assignment(each.spec, each.value));
 }
 
 async function agentForm(agent) {
@@ -60,7 +59,7 @@ async function agentChooser() {
   await agent.onchange();
   return {
     content: [field("Agent", agent, "It must be installed on every node."), settings],
-    option: () => `/agent:${agent.value}`,
+    name: () => agent.value,
     controls: () => forms.get(agent.value)?.controls ?? [],
   };
 }
@@ -77,10 +76,11 @@ export function addFenceDevice(nodes, firstNode) {
         agent.content,
         h("details", h("summary", "Action, order and timeout"), policies.map((each) => each.element)),
       ],
-      lines: () => [[
-        "fence", named(name.value.trim()), "/create", `/node:${node.value}`, agent.option(),
-        ...assignments("/prop", policies), ...assignments("/priv", agent.controls()),
-      ]],
+      commands() {
+        const { settings, parameter } = privateSettings(assignments(agent.controls()), common);
+        const values = { settings: [...assignments(policies), ...settings], parameter };
+        return [commandOn("fence", name.value.trim(), "create", { ...values, node: node.value, agent: agent.name() })];
+      },
     };
   };
   return openEditor("Add a fence device", load, { label: "Create", done: "The fence device was created; test it now" });

@@ -1,6 +1,6 @@
 // The fencing part of the Quorum page: the devices of each node, and what a user can do with them.
 
-import { may, named, query } from "../../core/api.js";
+import { command, commandOn, may, query } from "../../core/api.js";
 import { editProperties } from "../../forms/properties.js";
 import { button, cardWith, h, nodeLink, notice, showDialog, table } from "../../widgets/index.js";
 import { actionBar } from "../groups/actions.js";
@@ -30,14 +30,15 @@ function deviceActions(device, nodes, local) {
   const testing = { label: "Test", icon: "check", run: () => test(name) };
   if (!may("administrator")) return [testing];
   const verb = device.enabled ? "Disable" : "Enable";
+  const toggle = commandOn("fence", name, "set", { settings: `Enabled=${Number(!device.enabled)}` });
   const canFence = device.usable && target?.runs && target.name !== local;
   return [
     testing,
     { label: "Edit", icon: "edit", run: () => editFenceParameters(device) },
     { label: "Action, order and timeout", icon: "edit", run: () => editProperties("fence", name) },
-    entry(verb, "edit", `${verb} ${name}`, ["fence", named(name), "/prop", `Enabled=${Number(!device.enabled)}`]),
+    entry(verb, "edit", `${verb} ${name}`, toggle),
     canFence && { ...fenceNow(target.name), label: `Fence ${target.name}` },
-    entry("Delete", "trash", `Delete ${name}`, ["fence", named(name), "/delete"], { danger: true }),
+    entry("Delete", "trash", `Delete ${name}`, commandOn("fence", name, "delete"), { danger: true }),
   ];
 }
 
@@ -46,7 +47,7 @@ function policy(isRequired) {
     ? "Fencing is required: the groups of an unreachable node with fence devices fail over only after it was fenced."
     : "Fencing is not required: the groups of an unreachable node fail over once its lease has expired.";
   const label = isRequired ? "Stop requiring fencing" : "Require fencing";
-  const { run } = entry("Apply", "", label, ["/prop", `FencingRequired=${Number(!isRequired)}`]);
+  const { run } = entry("Apply", "", label, command("config set", { settings: `FencingRequired=${+!isRequired}` }));
   return h("div.setting", h("p", text), may("administrator") && button(label, run));
 }
 

@@ -1,6 +1,6 @@
 // The Networks page: each network with its role and interfaces, and what its failure would do.
 
-import { may, named, query } from "../../core/api.js";
+import { command, commandOn, may, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import { openEditor } from "../../forms/editor.js";
 import { editPrivateProperties, editProperties } from "../../forms/properties.js";
@@ -22,8 +22,8 @@ const PING_TARGETS = {
 
 function rename(name) {
   const input = h("input", { value: name, required: true });
-  const words = () => ["network", named(name), `/rename:${input.value.trim()}`];
-  confirm(`Rename ${name}`, words, { inputs: field("New name", input), label: "Rename" });
+  const call = () => commandOn("network", name, "rename", { new_name: input.value.trim() });
+  confirm(`Rename ${name}`, call, { inputs: field("New name", input), label: "Rename" });
 }
 
 function editPriorities() {
@@ -35,7 +35,8 @@ function editPriorities() {
     for (const input of element.querySelectorAll("input")) input.disabled = true; // The role decides which are listed.
     return {
       content: [element],
-      lines: () => (String(selected()) === String(stored) ? [] : [[`/setnetpriority:${selected().join(",")}`]]),
+      commands: () =>
+        String(selected()) === String(stored) ? [] : [command("network set-priority", { network: selected() })],
       unchanged: () => [{ ask, name: null, value: stored }],
     };
   });

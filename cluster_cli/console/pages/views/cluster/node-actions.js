@@ -1,6 +1,6 @@
 // What a user can do with a node.
 
-import { may, named } from "../../core/api.js";
+import { command, may } from "../../core/api.js";
 import { editPrivateProperties, editProperties } from "../../forms/properties.js";
 import { choice, codeBlock, confirm, field, h, hrefOf, showDialog } from "../../widgets/index.js";
 import { entry } from "./parts.js";
@@ -9,7 +9,7 @@ const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 ho
 const SITE = { name: "Site", control: "text", help: "Applies if the common property Site is empty." };
 const RESTART = { intro: "The cluster service restarts in place. The machine is not rebooted." };
 
-const words = (name, ...options) => ["node", named(name), ...options];
+const call = (node, verb) => command(`node ${verb}`, { node });
 
 // Counts the instances of parallel groups on a node that a drain leaves there, because no other node is free for them.
 function fixedInstances({ name }, groups) {
@@ -33,7 +33,7 @@ export function nodesOf({ nodes, problems, groups }) {
 
 function beginMaintenance(name) {
   const time = choice(MAINTENANCE_TIMES, "1h");
-  confirm(`Maintenance mode for ${name}`, () => words(name, `/hold:${time.value}`), {
+  confirm(`Maintenance mode for ${name}`, () => command("maintenance on", { node: name, for: time.value }), {
     intro: "In maintenance mode the groups of this node are neither restarted nor moved, even if the node fails.",
     inputs: field("Duration", time),
   });
@@ -52,17 +52,17 @@ function operations({ name, state, runs, drained, maintenance }) {
   const pause = { intro: "The node keeps its groups and accepts no others." };
   return [
     state === "Down" && { label: "Start", icon: "play", run: () => explainStart(name) },
-    runs && !drained && entry("Drain", "move", `Drain ${name}`, words(name, "/pause", "/drain"), drain),
-    state === "Up" && entry("Pause", "pause", `Pause ${name}`, words(name, "/pause"), pause),
-    state === "Paused" && entry("Resume", "play", `Resume ${name}`, words(name, "/resume")),
+    runs && !drained && entry("Drain", "move", `Drain ${name}`, call(name, "drain"), drain),
+    state === "Up" && entry("Pause", "pause", `Pause ${name}`, call(name, "pause"), pause),
+    state === "Paused" && entry("Resume", "play", `Resume ${name}`, call(name, "resume")),
     maintenance
-      ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, words(name, "/hold:off"))
+      ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, command("maintenance off", { node: name }))
       : runs && { label: "Maintenance mode", icon: "wrench", run: () => beginMaintenance(name) },
   ];
 }
 
 export function confirmDown(name) {
-  return entry("Confirm down", "warning", `Confirm that ${name} is down`, words(name, "/confirmdown"), {
+  return entry("Confirm down", "warning", `Confirm that ${name} is down`, call(name, "confirm-down"), {
     intro: `Do this only after you have made sure that ${name} is powered off. The cluster cannot check it. If the
       node still runs, its groups run twice and can destroy their data.`,
     typed: name,
@@ -71,7 +71,7 @@ export function confirmDown(name) {
 }
 
 export function fenceNow(name) {
-  return entry("Fence", "error", `Fence ${name}`, words(name, "/fence"), {
+  return entry("Fence", "error", `Fence ${name}`, call(name, "fence"), {
     intro: `The fence devices cut the power of ${name} at once, without stopping its groups first. The groups then fail
       over. This cannot be previewed or undone.`,
     preview: false,
@@ -82,7 +82,7 @@ export function fenceNow(name) {
 
 function stop(name, isLocal) {
   const local = isLocal ? " This node serves the console, so continue on the console of another node." : "";
-  return entry("Stop", "stop", `Stop ${name}`, words(name, "/stop"), {
+  return entry("Stop", "stop", `Stop ${name}`, call(name, "stop"), {
     intro: `The groups move away, and the cluster service stops. It can be started only on that machine.${local}`,
     danger: true,
     done: `${name} is stopping`,
@@ -90,7 +90,7 @@ function stop(name, isLocal) {
 }
 
 function evict(name) {
-  return entry("Evict", "trash", `Evict ${name}`, words(name, "/evict"), {
+  return entry("Evict", "trash", `Evict ${name}`, call(name, "evict"), {
     intro: "The node is removed from the cluster. To return, it must be cleaned up and added as a new node.",
     typed: name,
     danger: true,
@@ -109,10 +109,10 @@ export function nodeActions(node, local, devices) {
   return [
     ...operations(node),
     node.quarantined &&
-      entry("End quarantine", "check", `End the quarantine of ${name}`, words(name, "/clearquarantine")),
+      entry("End quarantine", "check", `End the quarantine of ${name}`, call(name, "clear-quarantine")),
     { label: "Properties", icon: "edit", run: () => editProperties("node", name) },
     { label: "Site and private properties", icon: "edit", run: () => editSite(name) },
-    runs && name !== local && entry("Restart service", "restart", `Restart ${name}`, words(name, "/restart"), RESTART),
+    runs && name !== local && entry("Restart service", "restart", `Restart ${name}`, call(name, "restart"), RESTART),
     runs && stop(name, name === local),
     runs && name !== local && devices.some((each) => each.node === name && each.usable) && fenceNow(name),
     node.unreachable && confirmDown(name),

@@ -8,8 +8,8 @@ const ANALYSIS_GAP_MS = 1_000;
 const LINES_OPEN = 5;
 
 // A menu entry that opens the confirmation dialog; see actionBar().
-export function entry(label, icon, title, words, options = {}) {
-  return { label, icon, danger: options.danger, run: () => confirm(title, () => words, { label, ...options }) };
+export function entry(label, icon, title, call, options = {}) {
+  return { label, icon, danger: options.danger, run: () => confirm(title, () => call, { label, ...options }) };
 }
 
 export const addressList = (addresses) => addresses.map((each) => h("div.mono", each));

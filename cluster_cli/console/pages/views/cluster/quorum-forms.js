@@ -1,12 +1,13 @@
 // The forms that change the quorum mode and the witness.
 
+import { command } from "../../core/api.js";
 import { openEditor } from "../../forms/editor.js";
 import { choice, field, fill, h } from "../../widgets/index.js";
 
 // The key in MODES for a quorum type of the health report, such as "majority node set".
 export const modeOf = (type) => Object.keys(MODES).find((each) => type.includes(each));
 
-// The keys are the arguments of /quorum.
+// The keys are the arguments of `cluster quorum set`.
 export const MODES = {
   majority: ["Majority", "More than half of the votes are needed. A witness breaks a tie."],
   disk: ["Quorum disk", "The node that holds a shared disk has quorum, even if it is the last node."],
@@ -14,7 +15,7 @@ export const MODES = {
 };
 
 const DISK_HELP = `A device, a file on a share, or iscsi://HOST/TARGET/LUN. If it is empty, a suitable disk is chosen.
-  A disk that holds data is refused; it can be overwritten only in a terminal, with /force.`;
+  A disk that holds data is refused; it can be overwritten only in a terminal, with --force.`;
 const WITNESS_HELP = `witness://HOST for the witness daemon, s3://BUCKET?region=REGION, azure://ACCOUNT/CONTAINER, or a
   directory on a share that every node mounts and no node serves. If it is empty, the witness is removed.`;
 const CREDENTIAL_HELP = `Only for a URL: the line from "clussvc witness add", ACCESS_KEY_ID:SECRET_ACCESS_KEY, or an
@@ -30,12 +31,12 @@ export function changeMode(present) {
       fill(help, MODES[mode.value][1]);
     };
     mode.onchange();
-    const lines = () => {
+    const commands = () => {
       const place = !disk.hidden && path.value.trim();
-      if (place) return [["/quorum:disk", `/path:${place}`]];
-      return mode.value === present ? [] : [[`/quorum:${mode.value}`]];
+      if (place) return [command("quorum set", { kind: "disk", path: place })];
+      return mode.value === present ? [] : [command("quorum set", { kind: mode.value })];
     };
-    return { content: [field("Mode", mode), help, disk], lines };
+    return { content: [field("Mode", mode), help, disk], commands };
   };
   return openEditor("Change the quorum mode", load, { done: "The quorum change was accepted" });
 }
@@ -44,13 +45,15 @@ export function changeWitness(present) {
   const load = async () => {
     const path = h("input.mono", { value: present, autocomplete: "off" });
     const credential = h("input", { type: "password", autocomplete: "new-password" });
-    const lines = () => {
+    const commands = () => {
       const [place, secret] = [path.value.trim(), credential.value.trim()];
-      const words = [place !== present && `/witness:${place || "none"}`, secret && `/credential:${secret}`];
-      return words.some(Boolean) ? [["/quorum", ...words.filter(Boolean)]] : [];
+      const file = secret ? { name: "CREDENTIAL-FILE", text: secret } : null;
+      if (place === present) return file ? [command("quorum set-witness-credential", { file })] : [];
+      if (!place) return [command("quorum unset-witness")];
+      return [command("quorum set-witness", { location: place, "credential-file": file })];
     };
     const content = [field("Witness location", path, WITNESS_HELP), field("Credential", credential, CREDENTIAL_HELP)];
-    return { content, lines };
+    return { content, commands };
   };
   return openEditor("Change the witness", load, { done: "The witness was changed" });
 }

@@ -1,6 +1,6 @@
 // The Quorum and fencing page: the mode, the votes, the failures that are tolerated, and the fence devices.
 
-import { may, query } from "../../core/api.js";
+import { command, may, query } from "../../core/api.js";
 import { capitalized, duration } from "../../core/format.js";
 import {
   badge, button, card, cardWith, columns, facts, h, menu, nodeLink, notice, pageHeader, patch, show, stat, table,
@@ -15,7 +15,7 @@ const isRelevant = ({ code }) => /quorum|fenc|unreachable|not-a-member/.test(cod
 
 function dynamicVotes(isOn) {
   const label = `Turn ${isOn ? "off" : "on"} dynamic votes`;
-  return entry(label, "edit", label, ["/prop", `DynamicVotes=${Number(!isOn)}`], {
+  return entry(label, "edit", label, command("config set", { settings: `DynamicVotes=${Number(!isOn)}` }), {
     intro: "With dynamic votes, a node that is down loses its vote, so that nodes can fail one after another.",
     label: "Apply",
   });
@@ -24,7 +24,7 @@ function dynamicVotes(isOn) {
 function fencingTieBreaker({ fencing_tie_breaker: state }) {
   const isOn = Boolean(state);
   const label = `Turn ${isOn ? "off" : "on"} fencing as the tie-breaker`;
-  return entry(label, "edit", label, ["/prop", `FencingTieBreaker=${Number(!isOn)}`], {
+  return entry(label, "edit", label, command("config set", { settings: `FencingTieBreaker=${Number(!isOn)}` }), {
     intro: "One of two nodes then continues alone after it has powered the other off. A witness is the better choice.",
     label: "Apply",
   });

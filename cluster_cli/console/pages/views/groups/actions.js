@@ -1,6 +1,6 @@
 // What a user can do with a group or a resource. Each function returns menu entries for the user's role.
 
-import { may, named } from "../../core/api.js";
+import { command, commandOn, may } from "../../core/api.js";
 import { editProperties, editResourceSettings } from "../../forms/properties.js";
 import { editDependencies, editPossibleOwners, editPreferredOwners } from "../../forms/relations.js";
 import { button, choice, confirm, field, h, hrefOf, menu } from "../../widgets/index.js";
@@ -11,8 +11,8 @@ const DISABLED = "The resource and its dependents stop, and are skipped when the
 
 const goTo = (page, name) => (location.hash = hrefOf(page, name));
 
-function entry(label, icon, title, words, options = {}) {
-  return { label, icon, danger: options.danger, run: () => confirm(title, () => words, { label, ...options }) };
+function entry(label, icon, title, call, options = {}) {
+  return { label, icon, danger: options.danger, run: () => confirm(title, () => call, { label, ...options }) };
 }
 
 // Shows the entries that are named in `prominent` as buttons, and the others in a menu.
@@ -27,20 +27,20 @@ export function actionBar(subject, entries, prominent) {
 
 // Starting is offered unless all is online, and stopping unless all is offline and meant to be.
 function lifecycle(kind, { name, desired, observed, disabled }) {
-  const words = (option) => [kind, named(name), option];
+  const call = (verb) => commandOn(kind, name, verb);
   const runs = ["Online", "Partially Online"].includes(observed);
   return [
-    observed !== "Online" && !disabled && entry("Start", "play", `Start ${name}`, words("/online")),
-    (desired === "Online" || observed !== "Offline") && entry("Stop", "stop", `Stop ${name}`, words("/offline")),
-    runs && entry("Restart", "restart", `Restart ${name}`, words("/restart")),
+    observed !== "Online" && !disabled && entry("Start", "play", `Start ${name}`, call("start")),
+    (desired === "Online" || observed !== "Offline") && entry("Stop", "stop", `Stop ${name}`, call("stop")),
+    runs && entry("Restart", "restart", `Restart ${name}`, call("restart")),
   ];
 }
 
 function rename(kind, name) {
   const input = h("input", { value: name, required: true });
   const then = () => location.hash === hrefOf(kind, name) && goTo(kind, input.value.trim());
-  const words = () => [kind, named(name), `/rename:${input.value.trim()}`];
-  confirm(`Rename ${name}`, words, { inputs: field("New name", input), label: "Rename", then });
+  const call = () => commandOn(kind, name, "rename", { new_name: input.value.trim() });
+  confirm(`Rename ${name}`, call, { inputs: field("New name", input), label: "Rename", then });
 }
 
 function move({ name, node, places }, nodes) {
@@ -49,13 +49,13 @@ function move({ name, node, places }, nodes) {
     return [each.name, why === "ready" ? each.name : `${each.name} (${why})`];
   };
   const target = choice([["", "The best available node"], ...nodes.map(label).filter(([each]) => each !== node)]);
-  const words = () => ["group", named(name), target.value ? `/moveto:${target.value}` : "/moveto"];
-  confirm(`Move ${name}`, words, { inputs: field("Target node", target), label: "Move" });
+  const call = () => commandOn("group", name, "move", { node: target.value || null });
+  confirm(`Move ${name}`, call, { inputs: field("Target node", target), label: "Move" });
 }
 
 function beginMaintenance(name) {
   const time = choice(MAINTENANCE_TIMES, "1h");
-  confirm(`Maintenance mode for ${name}`, () => ["group", named(name), `/hold:${time.value}`], {
+  confirm(`Maintenance mode for ${name}`, () => command("maintenance on", { group: name, for: time.value }), {
     intro: "In maintenance mode the group is neither restarted nor moved, even if it fails.",
     inputs: field("Duration", time),
   });
@@ -64,14 +64,15 @@ function beginMaintenance(name) {
 export function groupActions(group, nodes) {
   if (!may("operator")) return [];
   const { name } = group;
-  const words = (option) => ["group", named(name), option];
+  const call = (verb) => commandOn("group", name, verb);
+  const endMaintenance = command("maintenance off", { group: name });
   const operations = [
     ...lifecycle("group", group),
     !group.parallel && { label: "Move", icon: "move", run: () => move(group, nodes) },
     group.maintenance
-      ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, words("/hold:off"))
+      ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, endMaintenance)
       : { label: "Maintenance mode", icon: "wrench", run: () => beginMaintenance(name) },
-    group.health !== "ok" && entry("Clear failures", "check", `Clear the failures of ${name}`, words("/clearfailures")),
+    group.health !== "ok" && entry("Clear failures", "check", `Clear the failures of ${name}`, call("clear-failures")),
   ];
   if (!may("administrator")) return operations;
   return [
@@ -85,17 +86,17 @@ export function groupActions(group, nodes) {
 
 export function instanceActions(group, { node, observed }) {
   if (!may("operator") || !node) return [];
-  const words = (option) => ["group", named(group), option, `/node:${node}`];
+  const call = (verb) => commandOn("group", group, verb, { node });
   return [
-    observed !== "Online" && entry("Start", "play", `Start ${group} on ${node}`, words("/online")),
-    observed !== "Offline" && entry("Stop", "stop", `Stop ${group} on ${node}`, words("/offline")),
-    observed === "Online" && entry("Restart", "restart", `Restart ${group} on ${node}`, words("/restart")),
+    observed !== "Online" && entry("Start", "play", `Start ${group} on ${node}`, call("start")),
+    observed !== "Offline" && entry("Stop", "stop", `Stop ${group} on ${node}`, call("stop")),
+    observed === "Online" && entry("Restart", "restart", `Restart ${group} on ${node}`, call("restart")),
   ];
 }
 
 function moveResource(name, group) {
   const target = h("input", { required: true, value: group });
-  confirm(`Move ${name} to another group`, () => ["resource", named(name), `/moveto:${target.value}`], {
+  confirm(`Move ${name} to another group`, () => commandOn("resource", name, "move", { group: target.value }), {
     inputs: field("Group", target, "Resources that are tied to it by dependencies move with it."),
     label: "Move",
   });
@@ -105,7 +106,8 @@ function moveResource(name, group) {
 export function resourceActions(resource, group) {
   if (!may("operator")) return [];
   const { name, type, maintenance } = resource;
-  const words = (option) => ["resource", named(name), option];
+  const call = (verb) => commandOn("resource", name, verb);
+  const setMaintenance = (state) => command(`maintenance ${state}`, { resource: name });
   if (!may("administrator")) return lifecycle("resource", resource);
   const apply = { label: "Apply", intro: "In maintenance mode the failures of this resource are ignored." };
   const then = () => location.hash === hrefOf("resource", name) && goTo("group", group);
@@ -116,13 +118,13 @@ export function resourceActions(resource, group) {
     { label: "Possible owners", icon: "node", run: () => editPossibleOwners(name) },
     { label: "Policies", icon: "edit", run: () => editProperties("resource", name) },
     maintenance
-      ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, words("/maintenance:off"))
-      : entry("Maintenance mode", "wrench", `Maintenance mode for ${name}`, words("/maintenance:on"), apply),
+      ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, setMaintenance("off"))
+      : entry("Maintenance mode", "wrench", `Maintenance mode for ${name}`, setMaintenance("on"), apply),
     resource.disabled
-      ? entry("Enable", "check", `Enable ${name}`, words("/enable"), { intro: "It stays offline until it is started." })
-      : entry("Disable", "stop", `Disable ${name}`, [...words("/disable"), "/yes"], { intro: DISABLED }),
+      ? entry("Enable", "check", `Enable ${name}`, call("enable"), { intro: "It stays offline until it is started." })
+      : entry("Disable", "stop", `Disable ${name}`, call("disable"), { intro: DISABLED }),
     { label: "Move to another group", icon: "move", run: () => moveResource(name, group) },
     { label: "Rename", icon: "edit", run: () => rename("resource", name) },
-    entry("Delete", "trash", `Delete ${name}`, words("/delete"), { danger: true, done: `${name} was deleted`, then }),
+    entry("Delete", "trash", `Delete ${name}`, call("delete"), { danger: true, done: `${name} was deleted`, then }),
   ];
 }

@@ -1,6 +1,6 @@
 // The dependencies of a group on other groups, and theirs on it.
 
-import { may, named, query } from "../../core/api.js";
+import { commandOn, may, query } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import { openEditor } from "../../forms/editor.js";
 import { action, badge, button, cardWith, checkbox, choice, field, groupLink, h, table } from "../../widgets/index.js";
@@ -10,21 +10,21 @@ function addDependency(name) {
     const others = (await query("Group", "status")).map((each) => each.name).filter((each) => each !== name);
     const provider = Object.assign(choice([["", "Choose a group"], ...others]), { required: true });
     const [local, soft] = [h("input"), h("input")];
-    const kind = () => [local.checked && "/local", soft.checked && "/soft"].filter(Boolean);
-    const lines = () => (provider.value ? [["group", named(name), `/adddep:${provider.value}`, ...kind(), "/yes"]] : []);
+    const values = () => ({ provider: provider.value, local: local.checked, soft: soft.checked });
+    const commands = () => (provider.value ? [commandOn("group", name, "add-dependency", values())] : []);
     const content = [
       field("Provider", provider, `${name} starts after this group, and stops before it stops or moves.`),
       checkbox("Same node", local, `${name} runs on the node of that group.`),
       checkbox("Soft", soft, `Only a preference: ${name} also runs without that group.`),
     ];
-    return { content, lines };
+    return { content, commands };
   };
   return openEditor(`Add a dependency of ${name}`, load, { done: "The dependency was added" });
 }
 
 function line(relation, other, dependent, provider) {
   const options = { role: "administrator", subject: `the dependency of ${dependent} on ${provider}`, label: "Remove" };
-  const remove = action("Remove", ["group", named(dependent), `/removedep:${provider}`], options);
+  const remove = action("Remove", commandOn("group", dependent, "remove-dependency", { provider }), options);
   return [[`${relation} `, groupLink(other.name)], badge(other.state), capitalized(other.kind), remove];
 }
 

@@ -1,6 +1,6 @@
 // The page of one group: its state, problems, resources, instances, owners and policies.
 
-import { may, post, query } from "../../core/api.js";
+import { command, may, post, query } from "../../core/api.js";
 import { ago } from "../../core/format.js";
 import { addResource } from "../../forms/new-resource.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
@@ -9,6 +9,7 @@ import {
   action, button, card, cardWith, columns, fill, findings, groupLink, h, joined, moment, nodeLink, notice, pageHeader,
   patch, resourceLink, sentences, show, stat, table, toneOf,
 } from "../../widgets/index.js";
+import { runningCard } from "../cluster/operations.js";
 import { actionBar, groupActions, instanceActions, resourceActions } from "./actions.js";
 import { databaseParts } from "./database.js";
 import { dependenciesCard } from "./dependencies.js";
@@ -73,6 +74,7 @@ function liveParts(group, replicas, health) {
   return [
     pageHeader(group.name, { parent: ["Groups", "#groups"], badges: stateBadges(group), actions }),
     figures(group, health.at_ms),
+    runningCard(health, [group.name, group.replica_group]),
     h("div", problemsCard(group.problems, group.problems.length, health.at_ms)),
     ...(group.database ? databaseParts(group.database) : []),
     resourcesCard(group),
@@ -95,11 +97,11 @@ async function configuration(name) {
 }
 
 // Replaces the command at the end of the description of a change with a button.
-function withUndo(line) {
-  const [, change, event] = line.match(/^(.*) Undo: cluster \/undo:(\d+)$/s) ?? [];
-  if (!event) return line;
-  const options = { role: "administrator", subject: `event ${event}`, title: "Undo one change", intro: change };
-  return h("span.with-action", h("span", change), action("Undo", [`/undo:${event}`, "/yes"], options));
+function withUndo(line, undo) {
+  if (undo?.command !== "config undo" || !may("administrator")) return line;
+  const [change, { event }] = [undo.intro, undo.values];
+  const options = { subject: `event ${event}`, title: "Undo one change" };
+  return h("span.with-action", h("span", change), action("Undo", command("config undo", { event }), options));
 }
 
 async function explanations(name) {
@@ -112,7 +114,8 @@ async function explanations(name) {
     ["Other nodes", placement.candidates.map((each) => each.words)],
     ["Policies in effect", placement.policies],
   ];
-  return columns(card("Placement", sentences({ parts })), card("Last outage", sentences(outage, withUndo)));
+  const lastOutage = sentences(outage, (line) => withUndo(line, outage.actions?.[line]));
+  return columns(card("Placement", sentences({ parts })), card("Last outage", lastOutage));
 }
 
 // Validation queries every node, so it runs only on request, and once for a group that is offline, such as a new one.

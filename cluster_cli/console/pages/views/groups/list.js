@@ -1,6 +1,6 @@
 // The list of groups, as a table or as the placement matrix, with its search field.
 
-import { may } from "../../core/api.js";
+import { command, may } from "../../core/api.js";
 import { plural } from "../../core/format.js";
 import {
   action, badge, button, cardWith, empty, groupLink, h, hrefOf, icon, nodeLink, pageHeader, patch, table,
@@ -102,6 +102,6 @@ export function groups(state) {
   const { element, draw, close } = groupList(state, "All groups");
   const subtitle = "A group holds the resources of one service. They start, stop and fail over together.";
   const intro = "Moves running groups to better nodes. Each move interrupts the group and its firm dependents.";
-  const rebalance = action("Rebalance", ["/rebalance", "/yes"], { icon: "move", intro, label: "Move" });
+  const rebalance = action("Rebalance", command("rebalance"), { icon: "move", intro, label: "Move" });
   return { content: [pageHeader("Groups", { subtitle, actions: [rebalance, newGroupButton()] }), element], draw, close };
 }

@@ -1,9 +1,8 @@
 // The New group page. Its choices and fields come from the templates.
 
-import { may, named, post } from "../../core/api.js";
+import { commandOn, may, post } from "../../core/api.js";
 import { capitalized } from "../../core/format.js";
 import { Control, arranged } from "../../forms/controls.js";
-import { literal } from "../../forms/values.js";
 import {
   card, confirm, field, form, h, hrefOf, notice, pageHeader, row, show, submitButton,
 } from "../../widgets/index.js";
@@ -38,14 +37,14 @@ function newGroupForm(templates) {
   function review() {
     const group = name.value.trim();
     const given = controlsOf.get(template).filter((each) => each.edited);
-    const options = template.name ? [`/template:${template.name}`] : [];
-    const words = [...options, ...given.map((each) => `${each.spec.name}=${literal(each.value)}`)];
+    const settings = given.map((each) => `${each.spec.name}=${each.value}`);
+    const call = commandOn("group", group, "create", { settings, template: template.name || null });
     const then = () => {
       draft = null;
       location.hash = hrefOf("group", group);
     };
     const done = `${group} was created offline`;
-    confirm(`Create ${group}`, () => ["group", named(group), "/create", ...words], { label: "Create", done, then });
+    confirm(`Create ${group}`, () => call, { label: "Create", done, then });
   }
 
   choose(templates[0]);

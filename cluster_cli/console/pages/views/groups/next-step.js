@@ -1,59 +1,53 @@
 // The next step of a problem. If it ends in a command that the console offers, a button or a link replaces the command.
 
-import { may, named, run } from "../../core/api.js";
+import { command, may, run } from "../../core/api.js";
 import { action, button, h, link, showDialog } from "../../widgets/index.js";
 import { confirmDown } from "../cluster/node-actions.js";
 
-// The label and the role for each option of a node, group or resource.
-const ACTIONS = new Map([
-  ["/online", ["Start", "operator"]],
-  ["/restart", ["Restart", "operator"]],
-  ["/moveto", ["Move", "operator"]],
-  ["/resume", ["Resume", "operator"]],
-  ["/clearfailures", ["Clear failures", "operator"]],
-  ["/hold:off", ["End maintenance mode", "operator"]],
-  ["/maint:off", ["End maintenance mode", "administrator"]],
-  ["/clearquarantine", ["End quarantine", "administrator"]],
-]);
-const KINDS = ["node", "group", "res", "resource"];
+// The label and the role of each command that gets a button.
+const ACTIONS = {
+  "group start": ["Start", "operator"],
+  "group move": ["Move", "operator"],
+  "group clear-failures": ["Clear failures", "operator"],
+  "resource start": ["Start", "operator"],
+  "resource restart": ["Restart", "operator"],
+  "node resume": ["Resume", "operator"],
+  "node clear-quarantine": ["End quarantine", "administrator"],
+  "maintenance off": ["End maintenance mode", "operator"],
+  rebalance: ["Rebalance", "operator"],
+};
 
-// Splits a command that Python's shlex.join has quoted.
-function wordsOf(command) {
-  const words = command.match(/(?:'[^']*'|"'"|[^\s'"])+/g);
-  return words.map((each) => each.replace(/'([^']*)'|"(')"/g, "$1$2"));
-}
-
-function actionFor(target, option) {
-  if (!ACTIONS.has(option)) return null;
-  const [[label, role], [kind, name]] = [ACTIONS.get(option), target];
-  const title = label.includes(" ") ? `${label} of ${name ?? "the cluster"}` : `${label} ${name}`;
-  return action(title, name ? [kind, named(name), option] : [option], { role, label });
+// Every dialog begins with a preview, so it also stands for --dry-run.
+function actionFor(words, { "dry-run": _, ...values }) {
+  const [label, usualRole] = ACTIONS[words];
+  const role = words === "maintenance off" && values.resource ? "administrator" : usualRole;
+  const name = values.group ?? values.resource ?? values.node ?? "the cluster";
+  return action(`${label}${label.includes(" ") ? " of" : ""} ${name}`, command(words, values), { role, label });
 }
 
 function explainButton(name) {
-  const load = async () => h("p.lines", (await run(["explain", named(name)])).text);
+  const load = async () => h("p.lines", (await run(command("explain", { name }))).text);
   return button(`Explain ${name}`, () => showDialog(`Explanation of ${name}`, load));
 }
 
-// Returns null if the console has no equivalent of the command, or if the user's role does not allow it.
-function controlFor([program, first, second, third, ...rest]) {
-  if (program !== "cluster" || rest.length) return null;
-  if (KINDS.includes(first)) {
-    if (third === "/priv") return link("resource", second, `Settings of ${second}`);
-    if (third !== "/confirmdown") return actionFor([first, second], third);
-    return may("administrator") && button(`Confirm that ${second} is down`, confirmDown(second).run);
-  }
-  if (third) return null;
-  if (first === "validate") return link("validation", second, "Validation");
-  if (first === "explain" && second) return explainButton(second);
-  if (first === "events" && second?.startsWith("/object:")) return link("history", second.slice(8), "History");
-  return first === "/hold:off" && !second && actionFor([], first);
+const CONTROLS = {
+  explain: ({ name }) => explainButton(name),
+  validate: ({ group }) => link("validation", group, "Validation"),
+  "events list": ({ object }) => link("history", object, "History"),
+  "resource get": ({ resource }) => link("resource", resource, `Settings of ${resource}`),
+  "config undo": ({ event }) =>
+    action(`Undo change ${event}`, command("config undo", { event }), { role: "administrator", label: "Undo" }),
+  "operation cancel": ({ number }) => link("operations", number, `Operation ${number}`),
+  "node confirm-down": ({ node }) =>
+    may("administrator") && button(`Confirm that ${node} is down`, confirmDown(node).run),
+};
+
+// The command stays if the console has no equivalent of it, or if the user's role does not allow it.
+function withControl({ intro, line, command: words, values }) {
+  const control = words in ACTIONS ? actionFor(words, values) : CONTROLS[words]?.(values);
+  return [intro, " ", control || h("code", line)];
 }
 
-// A next step is a sentence, or ends in a command.
-export function nextStep(text) {
-  const [, words, command] = text.match(/^(|.*?: )((?:cluster|nlb|systemctl|journalctl) .*[^.])$/s) ?? [null, text];
-  const control = command && controlFor(wordsOf(command));
-  const rest = control ? [words.replace(/ run: $/, ": "), control] : [words, command && h("code", command)];
-  return h("p.next-step", h("strong", "Next step: "), rest);
+export function nextStep({ next_step: text, next_action: next }) {
+  return h("p.next-step", h("strong", "Next step: "), next ? withControl(next) : text);
 }

@@ -75,7 +75,7 @@ function problemItem(problem, nowMs) {
       "div",
       h("div.problem-title", href && href !== location.hash ? h("a", { href }, title) : title, none(where.join(", "))),
       cause(problem.cause),
-      problem.next_step && nextStep(problem.next_step),
+      problem.next_step && nextStep(problem),
     ),
   );
 }

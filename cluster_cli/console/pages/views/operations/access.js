@@ -1,6 +1,6 @@
 // The Access page: who has which role, client certificates, console sessions and the cluster's own keys.
 
-import { may, named, query } from "../../core/api.js";
+import { command, may, query } from "../../core/api.js";
 import { session } from "../../core/session.js";
 import {
   action,
@@ -60,24 +60,14 @@ function grant(cluster) {
     choice(Object.keys(ROLES)),
   ];
   const holder = () => name.value.trim();
-  // The request takes the name and the role from `extra`, and answers with the equivalent command.
-  confirm("Grant access", () => ["admincert"], {
+  const values = () => ({ name: holder(), role: role.value, directory: { name: `${holder()}-certificate` } });
+  confirm("Grant access", () => command("certificate create", values()), {
     intro: `Issues a client certificate for this console and the command line, and downloads it with its private key,
       which the cluster does not keep. The steps to install it are shown next.`,
     inputs: [
       field("Name", name, "The person or program. The history records changes under this name."),
       field("Role", role),
     ],
-    extra: {
-      download: "certificate",
-      get name() {
-        return holder();
-      },
-      get role() {
-        return role.value;
-      },
-    },
-    preview: false,
     reason: false,
     label: "Issue certificate",
     done: "The certificate was issued",
@@ -89,7 +79,7 @@ function grant(cluster) {
 }
 
 function certificateRow({ name, key, role, revoked, expired, expires_ms: expiresMs }) {
-  const revoke = action("Revoke", ["admincert", named(name), key ? `/revoke:${key}` : "/revoke"], {
+  const revoke = action("Revoke", command("certificate revoke", { name, key: key || null }), {
     subject: `certificate ${key} of ${name}`,
     title: `Revoke a certificate of ${name}`,
     intro: `The certificate stops working at once, also in open connections. This cannot be undone.${ownWarning(name)}`,
@@ -120,7 +110,7 @@ async function certificates() {
 // This also covers certificates that the cluster did not record, such as those of earlier releases.
 function revokeByName() {
   const name = h("input", { required: true, maxlength: 64, autocapitalize: "off" });
-  confirm("Revoke by name", () => ["admincert", named(name.value.trim()), "/revoke"], {
+  confirm("Revoke by name", () => command("certificate revoke", { name: name.value.trim() }), {
     intro:
       "Revokes every certificate that was issued to this name so far, even if it is not listed. This cannot be undone.",
     inputs: field("Name", name),
@@ -139,11 +129,10 @@ async function sessions(reload) {
     method,
     [node, address && h("span.muted", ` from ${address}`)],
     moment(began_ms),
-    action("End", [`/endsession:${id}`], {
+    action("End", command("session end", { which: id }), {
       subject: `session ${id} of ${who}`,
       title: `End a session of ${who}`,
       intro: `The user is signed out, but can sign in again with a valid certificate or password.${ownWarning(who)}`,
-      preview: false,
       label: "End session",
       danger: true,
       done: "The session was ended",
@@ -190,7 +179,7 @@ async function keysCard({ health }) {
     const warning = leftMs < EXPIRY_WARNING_MS && [" ", leftMs < 0 ? badge("Expired", "bad") : badge("Expires soon")];
     return [name === "authority" ? "Certificate authority" : name, [`Valid until ${day}`, warning]];
   };
-  const rotate = action("Rotate keys", ["/rotatekeys"], {
+  const rotate = action("Rotate keys", command("certificate rotate-keys"), {
     icon: "restart",
     role: "administrator",
     intro: [

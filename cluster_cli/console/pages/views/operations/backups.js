@@ -1,6 +1,6 @@
 // The Backups page: downloads of a backup, an export and the support archive, and uploads to restore or apply.
 
-import { may, post } from "../../core/api.js";
+import { command, may, run } from "../../core/api.js";
 import { bytes } from "../../core/format.js";
 import {
   alarm,
@@ -24,19 +24,21 @@ const FILE_BYTES_MAX = 32 << 20;
 const SENT_BYTES_MAX = 1_000_000; // The console accepts requests of up to 1 MiB.
 
 const passphraseInput = () => h("input", { type: "password", autocomplete: "new-password" });
+const passphraseFile = (input) => (input.value ? { name: "PASSPHRASE-FILE", text: input.value } : null);
 const lacksRole = (role) => h("p.muted", `This needs the role ${role}.`);
 
-// A card whose form downloads a file. request() returns { name, ...the request }; see console/transfers.py.
+// A card whose form downloads a file. request() returns the command, whose value `file` has the name; see
+// console/transfers.py.
 function downloadCard(title, { text, role = "read-only", inputs, label, request }) {
   const [submit, problem] = [submitButton(label), h("div")];
   async function fetchFile() {
     if (submit.classList.contains("busy")) return;
     submit.classList.add("busy");
     try {
-      const { name, ...body } = request();
-      const { content } = await post(body);
+      const call = request();
+      const { content } = await run(call);
       fill(problem);
-      download(name, () => decoded(content));
+      download(call.values.file.name, () => decoded(content));
     } catch (error) {
       fill(problem, alarm(error.message));
     }
@@ -62,7 +64,7 @@ function backupCard(fileName) {
     request() {
       if (passphrase.value !== again.value) throw new Error("The two passphrases differ. Type them again.");
       const name = fileName("backup", passphrase.value ? "zip.age" : "zip");
-      return { name, download: "backup", passphrase: passphrase.value };
+      return command("config backup", { file: { name }, "passphrase-file": passphraseFile(passphrase) });
     },
   });
 }
@@ -73,7 +75,8 @@ function exportCard(fileName) {
     text: "The configuration as YAML, without secrets. Edit it, keep it in version control, or apply it to another cluster.",
     inputs: checkbox("Include default values", defaults, "Lists every property, also those that were never set."),
     label: "Download export",
-    request: () => ({ name: fileName("export", "yaml"), download: "export", defaults: defaults.checked }),
+    request: () =>
+      command("config export", { file: { name: fileName("export", "yaml") }, "no-defaults": !defaults.checked }),
   });
 }
 
@@ -82,14 +85,14 @@ function supportCard(fileName) {
     text: "The logs of all nodes, events, states and a validation report. Keys and passwords are removed; names and addresses are not.",
     role: "operator",
     label: "Download support archive",
-    request: () => ({ name: fileName("support", "zip"), download: "support" }),
+    request: () => command("log bundle", { file: { name: fileName("support", "zip") } }),
   });
 }
 
 // Returns the file compressed and in base64.
 async function packed(file) {
   const tooLarge = new Error(
-    `${file.name} (${bytes(file.size)}) is too large for the console. Use 'cluster /restore' or 'cluster /apply' in a terminal.`,
+    `${file.name} (${bytes(file.size)}) is too large for the console. Use 'cluster config' in a terminal.`,
   );
   if (file.size > FILE_BYTES_MAX) throw tooLarge;
   const compressed = await new Response(file.stream().pipeThrough(new CompressionStream("gzip")))
@@ -110,8 +113,9 @@ function uploadCard(title, upload, cluster, { text, fileLabel, label, done }) {
     const content = await packed(file.files[0]).catch((error) => error);
     if (content instanceof Error) return fill(problem, alarm(content.message));
     fill(problem);
-    confirm(`${label} ${file.files[0].name}`, () => [`/${upload}`], {
-      extra: { upload, content, prune: prune.checked, passphrase: passphrase ? passphrase.value : "" },
+    const { name } = file.files[0];
+    const values = { file: { name, content }, prune: prune.checked, "passphrase-file": passphraseFile(passphrase) };
+    confirm(`${label} ${name}`, () => command(`config ${upload}`, values), {
       typed: prune.checked && cluster,
       label,
       done,

@@ -1,6 +1,6 @@
 // The lower part of the History page: key figures, the timeline, availability and the list of outages.
 
-import { query, run } from "../../core/api.js";
+import { command, query, run } from "../../core/api.js";
 import { duration, plural } from "../../core/format.js";
 import {
   badge,
@@ -32,7 +32,7 @@ async function load({ sinceMs, untilMs }, matching) {
   const [rows, availability, oldest] = await Promise.all([
     query("Insight", "outages", sinceMs),
     query("Insight", "availability", sinceMs, untilMs),
-    run(["events", "/after:0", "/limit:1"]),
+    run(command("events list", { after: 0, limit: 1 })),
   ]);
   const matches = ({ name }) => name.toLowerCase().includes(matching.toLowerCase());
   const within = (row) => ({ ...row, gaps: row.gaps.filter((each) => each.began_ms <= availability.until_ms) });
@@ -102,7 +102,7 @@ function availabilityCard({ groups, notes }, period) {
     orDash(each.longest_ms),
     orDash(each.covered_ms - each.offline_ms),
   ];
-  const csv = async () => `\ufeff${(await run(["events", "/availability", ...period.options, "/csv"])).text}`;
+  const csv = async () => `\ufeff${(await run(command("availability show", { ...period.options, csv: true }))).text}`;
   const save = button("Save as CSV", () => download("availability.csv", csv), {
     icon: "download",
     subject: "availability",

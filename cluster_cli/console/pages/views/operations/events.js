@@ -1,6 +1,6 @@
 // The list of events on the History page, with its filters and the undoing of changes.
 
-import { may, post, query, run } from "../../core/api.js";
+import { command, may, post, query, run } from "../../core/api.js";
 import { timeText } from "../../core/format.js";
 import { displayed } from "../../forms/values.js";
 import {
@@ -48,20 +48,28 @@ async function withUnits(events) {
   return events.map((each) => ({ ...each, message: each.changes.reduce(reworded, each.message) }));
 }
 
+// Returns the last event before the change that this event belongs to. If it is unknown, the preview says so.
+async function eventBefore({ cursor }) {
+  const before = cursor - (cursor % CURSORS_PER_CHANGE);
+  const { events } = await query("EventStream", "newest", 1, { before }).catch(() => ({ events: [] }));
+  return events[0]?.cursor ?? before - 1;
+}
+
 function undoButtons(event, cluster) {
   if (!may("administrator") || !event.who || !event.changes.length) return null;
-  const before = event.cursor - (event.cursor % CURSORS_PER_CHANGE) - 1;
-  const restore = () =>
-    confirm("Restore the whole configuration", () => [`/restore:${before}`, "/yes"], {
+  const restore = async () => {
+    const when = await eventBefore(event);
+    confirm("Restore the whole configuration", () => command("config rollback", { when }), {
       intro: `This reverts the change of ${timeText(event.at_ms)} and every later one. Undo reverts a single change.`,
       typed: cluster,
       label: "Restore",
       danger: true,
       done: "The configuration was restored",
     });
+  };
   const subject = `event ${event.cursor}`;
   return [
-    !event.undone_by && action("Undo", [`/undo:${event.cursor}`, "/yes"], {
+    !event.undone_by && action("Undo", command("config undo", { event: event.cursor }), {
       subject,
       title: "Undo one change",
       intro: `${event.message} Later changes are kept.`,
@@ -123,9 +131,8 @@ export class EventList {
   }
 
   csvCommand() {
-    const [object, user] = [this.object(), this.user.value.trim()];
-    const filters = [object && `/object:${object}`, user && `/by:${user}`].filter(Boolean);
-    return ["events", ...this.period.options, ...filters, `/limit:${BATCH}`, "/csv"];
+    const filters = { object: this.object() || null, by: this.user.value.trim() || null };
+    return command("events list", { ...this.period.options, ...filters, limit: BATCH, csv: true });
   }
 
   clear() {

@@ -41,9 +41,9 @@ export class Period {
     throw new Error("The range is not valid. Enter a start that is in the past and before the end.");
   }
 
-  // The options of `cluster events` that select this period.
+  // The options of `cluster events list` that select this period.
   get options() {
-    return this.isRange ? [`/since:${this.from.value}`, `/until:${this.to.value}`] : [`/since:${this.select.value}m`];
+    return this.isRange ? { since: this.from.value, until: this.to.value } : { since: `${this.select.value}m` };
   }
 
   setRange(sinceMs, untilMs) {

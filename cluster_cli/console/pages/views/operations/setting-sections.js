@@ -64,6 +64,7 @@ export const SECTIONS = {
       control: "flag",
       default: 0,
     }),
+    setting("HttpApi", "Every node serves the HTTP API on the console's port.", { control: "flag", default: 0 }),
     setting("MetricsPort", "The port of Prometheus metrics and health checks, without authentication.", {
       control: "number",
     }),
@@ -117,7 +118,7 @@ export function editSettings(title) {
     const stored = (spec) =>
       lines.find((each) => each.name.toLowerCase() === spec.name.toLowerCase())?.name ?? spec.name;
     const specs = specsOf(title, await loadSettings()).map((spec) => ({ ...spec, name: stored(spec) }));
-    return propertyForm({ ask: ASK, specs, lines }, [], "/priv", title === OTHER ? extraProperties() : null);
+    return propertyForm({ ask: ASK, specs, lines }, title === OTHER ? extraProperties() : null);
   };
   const intro =
     title === "Console and metrics" && "Changing a console setting restarts the console and signs everyone out.";

@@ -1,6 +1,6 @@
 // The Settings page: the cluster's properties, maintenance mode, notifications and upgrades.
 
-import { may, named, query } from "../../core/api.js";
+import { command, may, query } from "../../core/api.js";
 import { editProperties, loadCommon } from "../../forms/properties.js";
 import { displayed } from "../../forms/values.js";
 import {
@@ -38,7 +38,7 @@ const editButton = (subject, edit) => may("administrator") && button("Edit", edi
 
 function rename(name) {
   const input = h("input", { value: name, required: true });
-  confirm("Rename the cluster", () => [`/rename:${input.value.trim()}`], {
+  confirm("Rename the cluster", () => command("rename", { new_name: input.value.trim() }), {
     inputs: field("New name", input),
     label: "Rename",
   });
@@ -54,7 +54,7 @@ async function general({ cluster }) {
 
 function beginMaintenance() {
   const time = choice(MAINTENANCE_TIMES, "1h");
-  confirm("Maintenance mode for the cluster", () => [`/hold:${time.value}`], {
+  confirm("Maintenance mode for the cluster", () => command("maintenance on", { for: time.value }), {
     intro:
       "No group is restarted or moved automatically, even if a node fails. Maintenance mode ends by itself after this time.",
     inputs: field("Duration", time),
@@ -66,9 +66,8 @@ function maintenanceCard({ health }) {
   const all = health.problems.filter((each) => each.code === "maintenance-mode");
   const whole = all.find((each) => each.kind === "cluster");
   const end = ({ kind, object }) => {
-    const words =
-      kind === "cluster" ? ["/hold:off"] : [kind, named(object), kind === "resource" ? "/maint:off" : "/hold:off"];
-    return action("End", words, { subject: `maintenance mode of ${object}`, done: "Maintenance mode has ended" });
+    const call = command("maintenance off", kind === "cluster" ? {} : { [kind]: object });
+    return action("End", call, { subject: `maintenance mode of ${object}`, done: "Maintenance mode has ended" });
   };
   const begin = button(whole ? "Change duration" : "Start", beginMaintenance, {
     icon: "wrench",
@@ -89,7 +88,8 @@ function settingsCard(title, lines, ...actions) {
   const line = (spec) => {
     const stored = lines.find((each) => each.name === spec.name);
     const text = displayed(spec, stored?.value ?? spec.default);
-    const reset = action("Reset", [`/priv:${spec.name}`, "/usedefault"], { subject: spec.name, role: "administrator" });
+    const unset = command("config unset", { property: spec.name, private: true });
+    const reset = action("Reset", unset, { subject: spec.name, role: "administrator" });
     return [
       h("span", spec.name, spec.help && h("div.muted", spec.help)),
       stored ? h("span.lines", text) : h("span.muted", spec.default === null ? "Not set" : `${text} (default)`),
@@ -118,10 +118,9 @@ function showDeliveries({ data: { node, channels } }) {
 
 async function sections() {
   const lines = await loadSettings();
-  const test = action("Send a test notification", ["/testnotification"], {
+  const test = action("Send a test notification", command("notification test"), {
     role: "administrator",
     intro: "This node sends one message through every configured channel. That can take 30 seconds.",
-    preview: false,
     reason: false,
     label: "Send",
     done: "The test notification was delivered",
@@ -134,10 +133,10 @@ async function sections() {
 
 // The command does not wait, because this console stops with its node.
 function shutdownCard({ cluster }) {
-  const stop = action("Stop the cluster", ["/shutdown", "/yes", "/wait:0"], {
+  const stop = action("Stop the cluster", command("stop", { all: true }), {
     icon: "stop",
     role: "administrator",
-    intro: ["This console stops too. To start the cluster again, run ", h("code", "cluster /startup"), " on any node."],
+    intro: ["This console stops too. To start the cluster again, run ", h("code", "cluster start --all"), " on any node."],
     typed: cluster.name,
     label: "Stop the cluster",
     danger: true,
@@ -148,7 +147,7 @@ function shutdownCard({ cluster }) {
 
 async function releasesCard() {
   const [version, { nodes, steps }] = await Promise.all([query("Cluster", "version"), query("Upkeep", "update")]);
-  const raise = action("Raise the functional level", ["/upgrade"], {
+  const raise = action("Raise the functional level", command("upgrade finish"), {
     role: "administrator",
     intro:
       "Turns on the features of this release. Nodes of earlier releases can no longer join, and this cannot be undone.",

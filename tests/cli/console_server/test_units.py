@@ -1,12 +1,11 @@
-"""Tests of the web console that need no browser."""
+"""The size of the pages, sign-in tokens, and calls on behalf of a user."""
 
 import pytest
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, Role, on_behalf
-from cluster_cli.console import allowed, tokens
+from cluster_cli.console import tokens
 from cluster_cli.console.main import PAGES
 from cluster_cli.grammar.syntax import parse
-from cluster_cli.session import CommandFailed
 
 ANN = Caller(who="ann", role=Role.OPERATOR, local=True)
 
@@ -35,8 +34,3 @@ def test_only_a_local_administrator_can_call_on_behalf_of_others(caller):
 )
 def test_a_cluster_may_have_the_name_of_a_newer_object(line, cluster, thing):
     assert (parse(line.split()).cluster, parse(line.split()).object) == (cluster, thing)
-
-
-def test_the_console_does_not_read_files_on_the_node():
-    with pytest.raises(CommandFailed, match="does not read files"):
-        allowed.check_command(parse(["/restore:/srv/backup.zip"]))

@@ -1,7 +1,4 @@
-"""Durations, sizes and flags in the commands and previews of the console.
-
-Pages send values as they were typed. They are converted here, with the parser of the Linux-style commands.
-"""
+"""The units and labels of the values that a preview lists."""
 
 from __future__ import annotations
 
@@ -14,9 +11,9 @@ from clussvc import api
 from clussvc.model.properties import PROPERTIES, find_property
 from clussvc.model.user_input import units
 from cluster_cli.console.fields import Field, common_field, private_field
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import Session
 
-_PRIVATE: Final = "Parameters/"
+PRIVATE: Final = "Parameters/"
 _LOG_LEVELS: Final = tuple(enumerate(("critical", "error", "warning", "info", "debug")))
 _SETTINGS: Final = {
     each.name.casefold(): each
@@ -28,19 +25,6 @@ _SETTINGS: Final = {
     )
 }
 """The cluster's private properties whose numbers are not shown as they are."""
-
-
-def word_of(given: object) -> str:
-    """Return one word of a command. ``{name, text, unit, unset}`` becomes ``NAME=NUMBER``. Raises CommandFailed."""
-    if not isinstance(given, dict):
-        return str(given)
-    name, text = given["name"], str(given["text"]).strip()
-    quantity = units.Quantity(str(given["unit"]), str(given["unset"]), usually_seconds=given["unit"] == "ms")
-    try:
-        quantity.require_unit(text)
-        return f"{name}={quantity.stored(text)}"
-    except ValueError as error:
-        raise CommandFailed(87, f"{name}: {error}.", "bad-property") from error
 
 
 def with_fields(session: Session, values: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
@@ -66,10 +50,10 @@ class _FieldFinder:
 
     def find(self, change: Mapping[str, Any]) -> Field | None:
         kind, name = change["kind"], change["name"]
-        if not name.startswith(_PRIVATE):
+        if not name.startswith(PRIVATE):
             known = find_property(kind, name) if kind in PROPERTIES else None
             return common_field(known) if known else None
-        name = name.removeprefix(_PRIVATE).casefold()
+        name = name.removeprefix(PRIVATE).casefold()
         if kind == "cluster":
             return _SETTINGS.get(name)
         if kind != "resource" or not any(str(change[key]).isdecimal() for key in ("old", "new")):

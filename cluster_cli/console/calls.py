@@ -1,0 +1,102 @@
+"""A page's call of a declared command: its converted values, and the equivalent command line.
+
+A page sends ``{"command": "group move", "values": {"group": "WEB", "from": "NODE1"}}``. The keys are the names of the
+arguments, and those of the options without their dashes. A value is a text as it would be typed, a list of them, true
+or false for a flag, or a file (see :mod:`.transfers`).
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from clussvc.api.arguments import Assigned
+from clussvc.model.security.secrets import MASK, looks_secret, masked_text
+from cluster_cli.commands import common
+from cluster_cli.commands.declaration import Parameter, commands_of
+from cluster_cli.commands.kinds import LocalFile
+from cluster_cli.console.confinement import only_in_a_terminal
+from cluster_cli.console.session import PageSession, unknown_request
+from cluster_cli.console.transfers import Transfers
+from cluster_cli.render import Screen
+from cluster_cli.session import UsageError
+
+
+def key_of(parameter: Parameter) -> str:
+    """Return the name under which a page gives a parameter."""
+    return parameter.flags[0].partition("/")[0].removeprefix("--") if parameter.flags else parameter.name
+
+
+class Call:
+    """A command with its values. The constructor raises CommandFailed."""
+
+    def __init__(self, request: Mapping[str, Any], transfers: Transfers) -> None:
+        path = tuple(str(request["command"]).split(" "))
+        command = commands_of(path[0]).get(path)
+        given = {key: value for key, value in dict(request["values"]).items() if value not in (None, [])}
+        if command is None or given.keys() - map(key_of, command.parameters):
+            raise unknown_request()
+        self.command, self._transfers = command, transfers
+        self._values: dict[str, Any] = {}
+        self._typed: list[tuple[Parameter, str, Any]] = []
+        """Each value as it would be typed, and as it was converted."""
+        for parameter in command.parameters:
+            if key_of(parameter) in given:
+                self._take(parameter, given[key_of(parameter)])
+            elif parameter.required:
+                raise UsageError(f"The command needs a value for {key_of(parameter)}.")
+
+    def _take(self, parameter: Parameter, given: Any) -> None:
+        items = given if parameter.many and isinstance(given, list) else [given]
+        converted = [self._converted(parameter, item) for item in items]
+        self._typed += [(parameter, text, value) for text, value in converted]
+        values = tuple(value for _, value in converted)
+        self._values[parameter.name] = values if parameter.many else values[0]
+
+    def _converted(self, parameter: Parameter, item: Any) -> tuple[str, Any]:
+        if isinstance(parameter.kind, LocalFile):
+            if not isinstance(item, dict):
+                raise only_in_a_terminal()
+            return str(item["name"]), self._transfers.add(item)
+        if parameter.kind is None and isinstance(item, bool):
+            on, _, off = parameter.flags[0].partition("/")
+            return on if item else off, item
+        if parameter.kind is not None and type(item) in (str, int):
+            return str(item), common.converted(key_of(parameter), parameter.kind, str(item))
+        raise unknown_request()
+
+    def run(self, session: PageSession) -> Screen:
+        """Call the command's function."""
+        return self.command.call(session, self._values)
+
+    def line(self, *, reason: str, force: bool, secret: Collection[str]) -> str:
+        """Return the Linux-style command for a shell. The ``secret`` properties and all other secrets are masked."""
+        hidden = {name.casefold() for name in (*secret, *self._values.get("secret", ()))}
+        arguments: list[str] = []
+        options: list[str] = []
+        is_ambiguous = False
+        for parameter, text, value in self._typed:
+            word = _masked(text, value, hidden)
+            if parameter.kind is None:
+                options += [word] if word else []
+            elif parameter.flags:
+                options += _option(parameter.flags[0], word)
+            else:
+                arguments.append(word)
+                is_ambiguous |= word.startswith("-") or (word.startswith("/") and parameter.kind.name != "file")
+        if self.command.effect != "query":
+            options += _option("--reason", masked_text(reason)) if reason else []
+            options += ["--force"] if force else []
+        words = [*options, "--", *arguments] if is_ambiguous else [*arguments, *options]
+        return shlex.join(["cluster", *self.command.path, *words])
+
+
+def _masked(text: str, value: object, hidden: Collection[str]) -> str:
+    if isinstance(value, Assigned) and (value.name.casefold() in hidden or looks_secret(value.name, value.text)):
+        return f"{value.name}={MASK}"
+    return masked_text(text)
+
+
+def _option(flag: str, word: str) -> list[str]:
+    return [f"{flag}={word}"] if word.startswith("-") else [flag, word]

@@ -1,0 +1,94 @@
+"""The session in which the console answers one request of a page."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from clussvc import api
+from clussvc.admin.client import ClusterClient
+from clussvc.api.requests import Change, Query, QueryType, R, declaration_of
+from clussvc.api.roles import Role
+from cluster_cli.console import conflicts
+from cluster_cli.console.confinement import only_in_a_terminal
+from cluster_cli.session import CommandFailed, Session, WhatIfStop
+
+
+def unknown_request() -> CommandFailed:
+    """Return the refusal of a request that no page of this release sends."""
+    return CommandFailed(87, "The console does not know this request; reload the page.", "bad-argument")
+
+
+class OperationRuns(Exception):
+    """Ends a command that has started an operation. The page follows that by itself."""
+
+    def __init__(self, number: int) -> None:
+        super().__init__(number)
+        self.number = number
+
+
+class PageSession(Session):
+    """Acts on behalf of a signed-in user, whose role the service checks.
+
+    The dialog has shown the risks, so they stop no change. ``force`` stays false, because it also overwrites disks.
+    """
+
+    def __init__(self, socket_path: str, session_id: str, address: str) -> None:
+        super().__init__(socket_path=socket_path, json=True, linux=True, on_risk="proceed", print_warning=self.note)
+        self._behalf = [session_id, address]
+        self.shown: conflicts.Shown = ()
+        """The values that the form showed."""
+        self.only_collects = False
+        """A dry run ends once its changes are collected."""
+        self.risks: list[str] = []
+        """The risks for which a terminal would have needed --force."""
+
+    @property
+    def client(self) -> ClusterClient:
+        client = super().client  # A command may have closed the previous connection.
+        client.always = {"behalf": self._behalf}
+        return client
+
+    def ask(self, object_: str, method: str, *arguments: Any) -> Any:
+        """Run a query that a page has named. Those that give out credentials, or belong to the console, are refused."""
+        declared = api.find(object_, method)
+        if not isinstance(declared, QueryType) or declared.nature not in ("read", "action"):
+            raise unknown_request()
+        return self.call(Query(object_, method, arguments, {}))
+
+    def call(self, query: Query[R], *, fresh: bool = False) -> R:
+        # With a new link or certificate, a user could stay signed in for ever. An administrator may issue them anyway.
+        declared = declaration_of(query)
+        if declared.nature == "credential" and declared.role < Role.ADMINISTRATOR:
+            raise only_in_a_terminal()
+        return super().call(query, fresh=fresh)
+
+    def change(self, change: Change) -> None:
+        super().change(conflicts.with_expected_values(self.shown, change))
+
+    def preview(self) -> Any:
+        if self.only_collects:
+            raise WhatIfStop
+        return super().preview()
+
+    def limit_s(self, default_s: float | None = None) -> float:
+        """Do not wait where a terminal would wait without limit."""
+        return default_s or 0.0
+
+    def operation_runs(self, number: int) -> None:
+        raise OperationRuns(number)
+
+    def require_terminal(self) -> None:
+        raise only_in_a_terminal()
+
+    def require_force(self, risk: str) -> None:
+        self.risks.append(risk)
+
+    def accept_risks(self, risks: Sequence[str]) -> None:
+        self.risks += risks
+
+    def note(self, sentence: str) -> None:
+        self._notes.append(sentence)
+
+    def advise(self, sentence: str) -> None:
+        del sentence
