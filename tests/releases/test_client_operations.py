@@ -12,7 +12,7 @@ from tests.cluster.timing import LONG_LEASE
 from tests.releases.released import RELEASES, released
 
 
-def test_restarts_deletions_and_an_apply_work_at_level_2(directory: Path, capsys) -> None:
+def test_a_rolling_restart_a_deletion_and_an_apply_work_at_level_2(directory: Path, capsys) -> None:
     with Lab(directory=directory, nodes=3) as lab:
         for node in lab.nodes:
             node.release = released(RELEASES[2].commit)
@@ -32,11 +32,9 @@ def test_restarts_deletions_and_an_apply_work_at_level_2(directory: Path, capsys
             run("group", name, "/online", "/wait:60")
 
         assert run("group", "ONE", "/restart", "/wait:60").count("Restarting") == 3
-        assert "kept running" in run("node", "NODE1", "/restart")
         run("group", "ONE", "/delete", "/withresources", "/yes")
         run(f"/apply:{directory}/empty.yaml", "/prune", "/yes")
 
-        assert LONG_LEASE in run("/prop")
         with connect(socket_path=str(lab[2].socket)) as client:
             assert client.call("Cluster", "version")["level"] == 2
             assert [row["name"] for row in client.call("Group", "status")] == ["Cluster Group"]
