@@ -38,3 +38,17 @@ def test_deleted_groups_are_restored_from_an_export(cluster: Cluster) -> None:
     cluster.command("group", GROUP, "/ren:OOPS", on=first)
     cluster.command(f"/restore:{cursor}", "/yes")
     assert cluster.command("/export", on=first) == before
+
+
+def test_undo_last_reverts_both_steps_of_the_deletion_of_a_parallel_group(cluster: Cluster) -> None:
+    application = ("/type:Generic Application", "/priv", "CommandLine=/bin/sleep 600")
+    cluster.command("group", "POOL", "/create", "/prop", "GroupType=parallel")
+    cluster.command("res", "Sleeper", "/create", "/group:POOL", *application)
+    cluster.command("group", "POOL", "/online", "/wait:60")
+
+    cluster.command("group", "POOL", "/delete", "/withresources", "/yes")
+    assert "POOL" not in cluster.command("group")
+    cluster.command("/undo:last", "/yes")
+
+    assert "POOL" in cluster.command("res", "Sleeper")
+    cluster.command("group", "POOL", "/delete", "/withresources", "/yes")
