@@ -72,6 +72,10 @@ def test_operators_move_and_pause_but_do_not_configure() -> None:
     of_operators = {each for each in exposed() if api.find(*each).role is Role.OPERATOR}
 
     assert of_operators == {
+        (
+            "Configuration",
+            "adopt",
+        ),  # Its steps have the role of its author, so only an administrator sets AdoptRunning.
         ("Cluster", "change_many"),  # Each change in the batch also needs its own role.
         ("Node", "pause"),
         ("Node", "drain"),
