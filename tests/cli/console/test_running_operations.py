@@ -6,6 +6,8 @@ import pytest
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
+from clussvc.health.model import SuspectedChange
+from clussvc.insight.recorded import RecordedHistory
 from tests.lab import browser
 from tests.lab.browser import confirm, expect_text, open_page, press
 
@@ -65,15 +67,17 @@ def test_only_a_sufficient_role_can_cancel(context, console, restarting):
     expect_text(page, "Cancelled", "tbody")
 
 
-def test_the_change_that_made_a_group_fail_is_undone_from_its_page(console, page):
+def test_the_next_step_undoes_the_change_that_made_a_group_fail(console, page, monkeypatch):
     console.command("group", "APP", "/offline")
     console.command("res", "APP Program", "/priv", "CommandLine=broken")
+    cursor = console.command("events")["events"][-1]["cursor"]
+    # The fake cluster leaves out the event of a failed start, from which the service finds the change.
+    suspect = SuspectedChange(clause="ann changed CommandLine", event=str(cursor))
+    monkeypatch.setattr(RecordedHistory, "suspected_change", lambda *_: suspect)
     console.access.failing.add("APP Program")
     console.command("group", "APP", "/online", "/wait:0")
-    press(page, "APP", "link")
-    expect(page.locator(".next-step").get_by_role("button", name="Undo change")).to_be_visible()
 
-    page.locator(".with-action", has_text="broken").get_by_role("button", name="Undo").press("Enter")
-    confirm(page)
+    press(page, f"Undo change {cursor}")
+    confirm(page, "Undo")
 
     assert console.access.config().resource_named("APP Program").private["CommandLine"] == "serve"

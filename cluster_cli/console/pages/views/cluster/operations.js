@@ -59,7 +59,7 @@ export function runningCard({ operations }, groups = null) {
 
 function details(operation) {
   const { number, lines, steps, steps_done: done, error, left_behind: leftBehind } = operation;
-  const step = (name, at) => h("li", name, at < done && h("span.muted", " (done)"));
+  const step = (name, at) => h("li", capitalized(name.replaceAll("_", " ")), at < done && h("span.muted", " (done)"));
   return [
     pageHeader(`Operation ${number}`, {
       parent: ["Operations", "#operations"],
