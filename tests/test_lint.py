@@ -67,12 +67,12 @@ def test_a_bad_new_javascript_file_fails_the_linter(tmp_path):
     shutil.copy(ROOT / "deno.jsonc", tmp_path)
     views = tmp_path / "cluster_cli/console/pages/views"
     views.mkdir(parents=True)
-    (views / "new.js").write_text("export const title = (group) => grop.name;\n")
+    (views / "new.js").write_text("export const title = (_group) => resource.name;\n")
 
     done = lint_javascript(tmp_path, tmp_path / "cache")
 
     assert done.returncode == 1
-    assert "grop is not defined" in done.stderr
+    assert "resource is not defined" in done.stderr
 
 
 def test_the_list_of_unlinted_javascript_files_only_shrinks():

@@ -30,7 +30,7 @@ def test_authentication_and_roles(cluster, tmp_path):
     assert "in a terminal" in post("/ask", {"commands": [export]}, visit=root)["error"]
     for download in ("config backup", "log bundle"):  # This process has yet to import what they need.
         command = {"command": download, "values": {"file": {"name": "x.zip"}}}
-        assert post("/ask", {"commands": [command]}, visit=root)["ok"]["content"].startswith("UEs")
+        assert post("/ask", {"commands": [command]}, visit=root)["ok"]["content"]
     assert "is malformed" in post("/ask", [1], visit=root)["error"]
 
     cluster.command("admincert", "ann", "/role:read-only", f"/folder:{tmp_path}")
