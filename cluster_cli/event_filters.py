@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
-from clussvc.api.owners import Owner
+from clussvc.api.support.owners import Owner
 from clussvc.model.records import Selection
 from clussvc.model.user_input.notification import EVENTS
 from clussvc.model.user_input.spelling import closest_name

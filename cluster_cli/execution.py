@@ -18,7 +18,8 @@ from clussvc.model import messages
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import commands, render, streams
-from cluster_cli.commands import DERIVED, running
+from cluster_cli.commands import DERIVED
+from cluster_cli.commands.services import running
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
 from cluster_cli.grammar.properties import with_files_read
 from cluster_cli.grammar.spec import Invocation

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-SERVICE = Path(__file__).resolve().parent.parent / "clussvc"
+ROOT = Path(__file__).resolve().parent.parent
 SENTENCE = re.compile(r"(\w+_)?because|message|reason|remedy|next_step|summary|tie|(\w+_)?problem")
 STRING_METHODS = {
     "startswith", "endswith", "replace", "partition", "rpartition", "split", "rsplit", "removeprefix", "removesuffix",
@@ -17,11 +17,11 @@ STRING_METHODS = {
 REGEX_METHODS = {"search", "match", "fullmatch", "findall", "finditer", "sub"}
 
 EXCEPTIONS = {
-    "global_update/audit_trail.py": "avoids repeating the author",
-    "groups/planning/constraints/starts.py": "avoids repeating a reason",
-    "resources/types/network/interface_check.py": "names the node in an error of the Linux adapters",
-    "resources/types/container/container.py": "the words of podman",
-    "resources/types/postgresql/pgbouncer/console.py": "the words of PgBouncer",
+    "clussvc/global_update/audit_trail.py": "avoids repeating the author",
+    "clussvc/groups/planning/constraints/starts.py": "avoids repeating a reason",
+    "clussvc/resources/types/network/interface_check.py": "names the node in an error of the Linux adapters",
+    "clussvc/resources/types/container/container.py": "the words of podman",
+    "clussvc/resources/types/postgresql/pgbouncer/console.py": "the words of PgBouncer",
 }
 """Files that may search a sentence, and why. No decision depends on the product's wording there."""
 
@@ -58,8 +58,8 @@ def test_the_rule_finds_each_form(source):
 
 
 def test_only_the_compatibility_package_parses_sentences():
-    paths = (path for path in SERVICE.rglob("*.py") if path.parent.name != "compat")
-    by_file = {str(path.relative_to(SERVICE)): offenders(path.read_text()) for path in paths}
+    paths = (path for path in ROOT.glob("clus*/**/*.py") if path.parent.name != "compat")
+    by_file = {str(path.relative_to(ROOT)): offenders(path.read_text()) for path in paths}
 
     assert {name: uses for name, uses in by_file.items() if uses and name not in EXCEPTIONS} == {}
     assert [name for name in EXCEPTIONS if not by_file[name]] == []

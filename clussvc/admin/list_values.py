@@ -16,7 +16,7 @@ from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.resources.samba_settings import NAME_PATTERN
 
 if TYPE_CHECKING:
-    from clussvc.api.arguments import Assigned
+    from clussvc.api.support.arguments import Assigned
 
 FREE_TEXT_LISTS: Final = frozenset({"Environment", "FurtherShares", "Scopes", "Services", "Settings", "Volumes"})
 """List properties whose items may contain commas."""

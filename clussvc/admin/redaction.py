@@ -6,8 +6,8 @@ import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Plain
+from clussvc.api.support.arguments import Assigned
 from clussvc.global_update.secret_values import with_placeholder_secrets
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError

@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from clussvc.admin.list_values import items_of
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.monitor_messages import PropertyValue

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import ApiObject
 from clussvc.api.roles import Role
+from clussvc.api.support.arguments import Assigned
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import CapacityRow

@@ -9,10 +9,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from clussvc.model.missing_votes import QUORUM_LOST, describe_missing_votes
 from clussvc.model.outages.network import UNLOCATED
 from clussvc.model.outages.node import STOPPED_EARLIER, UNCLEAN_STOPS
 from clussvc.model.records import Record
+from clussvc.model.voting.missing_votes import QUORUM_LOST, describe_missing_votes
 
 # --- Nodes ------------------------------------------------------------------------------------------------------------
 

@@ -33,7 +33,7 @@ from clussvc.model.records import NOBODY, Author, HistoryEntry, Record, ValueCha
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.tags import find_tag
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 
 Row = dict[str, Any]
 Lists = Mapping[str, tuple[Any, ...]]

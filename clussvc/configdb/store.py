@@ -67,7 +67,7 @@ from clussvc.global_update.format_versions import later_values
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 
 EVENTS_MAX: Final = 100_000
 """The number of events kept. The oldest are deleted in steps of one hundredth of this number."""

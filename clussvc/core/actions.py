@@ -17,7 +17,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
 from clussvc.model.settings import Timing
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness
 from clussvc.resources.monitor_session import CommandMonitor as CommandMonitor

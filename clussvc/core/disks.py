@@ -14,11 +14,11 @@ from clussvc.global_update import updates
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
-from clussvc.model.missing_votes import joined
 from clussvc.model.records import NOBODY
 from clussvc.model.reports import Report
 from clussvc.model.states import HealthFault
 from clussvc.model.view import DisksView
+from clussvc.model.voting.missing_votes import joined
 from clussvc.quorum.majority import is_majority
 
 _OPERATIONS = (

@@ -16,12 +16,12 @@ from clussvc.membership.links.matrix import LinkMatrix
 from clussvc.membership.links.working_set import Durations
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
-from clussvc.model.missing_votes import describe_missing_votes
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing, base_timing, disk_timing
 from clussvc.model.states import NodePhase
-from clussvc.model.witness import Witness, WitnessTie
+from clussvc.model.voting.missing_votes import describe_missing_votes
+from clussvc.model.voting.witness import Witness, WitnessTie
 from clussvc.quorum.device_access import QuorumAccess
 from clussvc.quorum.disk.arbitration import DEMANDS_DISK
 from clussvc.quorum.disk.messages import (

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from functools import partial
 
 from clussvc.health.model import Health, Problem, Situation
-from clussvc.model.missing_votes import joined
 from clussvc.model.states import HealthFault
+from clussvc.model.voting.missing_votes import joined
 
 
 def disk_problems(situation: Situation) -> Iterator[Problem]:

@@ -13,7 +13,7 @@ from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.suspended import describe_suspension
-from clussvc.health.constraint_problems import waiting_problem
+from clussvc.health.constraints.constraint_problems import waiting_problem
 from clussvc.health.link_problems import link_obstacle, running_outside
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation
 from clussvc.health.observed import has_ignored_failure, is_current, silent_since_ms

@@ -15,12 +15,12 @@ from clussvc.membership.connectivity import failure_reason, interface_states, no
 from clussvc.membership.links.working_set import PROBATION_MS_MAX
 from clussvc.model.config import Node
 from clussvc.model.maintenance_mode import maintenance_target
-from clussvc.model.missing_votes import joined
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
 from clussvc.model.suggestions import advice
-from clussvc.model.witness_url import CREDENTIAL_REJECTED
+from clussvc.model.voting.missing_votes import joined
+from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED
 
 
 def quorum_problems(situation: Situation) -> Iterator[Problem]:

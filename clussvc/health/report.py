@@ -14,7 +14,7 @@ from clussvc.groups.reporting.overview import node_cells
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary
 from clussvc.groups.reporting.suspended import SUSPENDED, suspension_of
 from clussvc.health.assessment import Assessment
-from clussvc.health.constraint_report import capacity_rows, constraint_report
+from clussvc.health.constraints.constraint_report import capacity_rows, constraint_report
 from clussvc.health.databases import database_report
 from clussvc.health.group_problems import is_serving
 from clussvc.health.link_problems import is_excluded, link_rows

@@ -6,7 +6,6 @@ from typing import Final
 
 from clussvc.health import (
     client_networks,
-    constraint_problems,
     disk_problems,
     fencing_problems,
     group_problems,
@@ -16,6 +15,7 @@ from clussvc.health import (
     operation_problems,
     replication,
 )
+from clussvc.health.constraints import constraint_problems
 from clussvc.health.model import Problem, Situation, Source
 
 SOURCES: Final[tuple[Source, ...]] = (

@@ -10,10 +10,10 @@ from typing import Final
 from clussvc.compat.events import is_quorum_loss, silences_in, times_of, without_times
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS, find_onsets
 from clussvc.insight.outages import Outage
-from clussvc.model.missing_votes import QUORUM_LOST
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry
 from clussvc.model.service_log.lines import format_duration, format_time
+from clussvc.model.voting.missing_votes import QUORUM_LOST
 
 EVENTS: Final = (*LOSSES, "node.stopping", NODE_OUTAGE, CLUSTER_OUTAGE)
 """The events that the explanation needs."""

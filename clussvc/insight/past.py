@@ -23,7 +23,6 @@ from clussvc.global_update.object_values import POSSIBLE_OWNERS, PRIVATE
 from clussvc.insight.causes import Suspect, likely_cause
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.insight.outages import GroupHistory, Outage
-from clussvc.model.missing_votes import joined
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS
 from clussvc.model.properties import find_property
@@ -31,6 +30,7 @@ from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time
 from clussvc.model.suggestions import advice
+from clussvc.model.voting.missing_votes import joined
 
 NO_ENTRIES: Final = "The service log of {} has no entries for that time."
 LOOKBACK_MS: Final = 30_000

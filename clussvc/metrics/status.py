@@ -13,7 +13,7 @@ from typing import Any
 
 from clussvc.constraints.capacity import Usage
 from clussvc.health.assessment import Assessment
-from clussvc.health.constraint_report import capacity_rows
+from clussvc.health.constraints.constraint_report import capacity_rows
 from clussvc.health.model import RESTART_PENDING, Health
 from clussvc.health.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space

@@ -26,7 +26,7 @@ from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import MoveCause, NodeState, ResourceState, StartWait
 from clussvc.model.tags import tagged
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 
 FAILOVER_TYPE = "failover"
 """GroupType of a group that runs on one node."""
@@ -544,7 +544,7 @@ class JoinToken:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Certificate:
-    """An administrator's certificate; see :mod:`clussvc.global_update.apply.certificates`."""
+    """An administrator's certificate; see :mod:`clussvc.global_update.apply.credentials.certificates`."""
 
     name: str
     key: str

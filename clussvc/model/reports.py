@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from clussvc.model.messages import Flag, Listed, Message, Suggestion, fields_of, message_from_plain, message_to_plain
 
 if TYPE_CHECKING:
-    from clussvc.model.witness import WitnessTie
+    from clussvc.model.voting.witness import WitnessTie
 
 
 @unique

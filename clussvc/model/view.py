@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import HealthFault, NodePhase, ResourceState
-from clussvc.model.witness import WitnessTie
+from clussvc.model.voting.witness import WitnessTie
 
 TIE_REMEDY: Final = "Fencing is retried. To continue sooner,"
 """The start of the remedy in ``LiveView.tie``, after fencing has failed."""

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from clussvc import api
-from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import assigned
 from clussvc.model.resources import domains
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.domain_jobs import Server, failure

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import assigned
 from clussvc.model.resources.mirrors import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK, format_size
 from clussvc.operations.cluster import Cluster, Failed
 

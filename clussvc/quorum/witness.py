@@ -23,7 +23,7 @@ from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.sites import nodes_in_site
-from clussvc.model.witness import Witness, WitnessTie
+from clussvc.model.voting.witness import Witness, WitnessTie
 from clussvc.quorum.non_voters import is_non_voter
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision

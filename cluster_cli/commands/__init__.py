@@ -19,60 +19,64 @@ class Subject(NamedTuple):
 
 SECTIONS: Final = {
     "Getting started": {
-        "create": Subject("setup", "Create a cluster."),
-        "join": Subject("setup", "Make this machine a node of a cluster."),
-        "status": Subject("status", "Show the health of the cluster or of one group."),
-        "template": Subject("types", "Show the templates, each of which creates a whole service."),
-        "group": Subject("group", "Create, start, stop, move and configure groups."),
-        "resource": Subject("resource", "Create, start, stop and configure resources."),
-        "node": Subject("node", "Add, drain, stop, fence and remove nodes."),
-        "console": Subject("access", "Print a sign-in link for the web console."),
+        "create": Subject("nodes.setup", "Create a cluster."),
+        "join": Subject("nodes.setup", "Make this machine a node of a cluster."),
+        "status": Subject("diagnosis.status", "Show the health of the cluster or of one group."),
+        "template": Subject("services.types", "Show the templates, each of which creates a whole service."),
+        "group": Subject("services.group", "Create, start, stop, move and configure groups."),
+        "resource": Subject("services.resource", "Create, start, stop and configure resources."),
+        "node": Subject("nodes.node", "Add, drain, stop, fence and remove nodes."),
+        "console": Subject("administration.access", "Print a sign-in link for the web console."),
     },
     "Finding a cause": {
-        "explain": Subject("insight", "Explain an object's current or past state."),
-        "events": Subject("events", "Show the event history (audit trail)."),
-        "log": Subject("logs", "Read and collect the service logs of all nodes."),
-        "monitor": Subject("insight", "Watch groups and events live."),
-        "diagnose": Subject("validate", "Search the history and the logs for known failure patterns."),
-        "availability": Subject("availability", "Show uptime and outages."),
-        "outcome": Subject("cluster", "Show the outcome of a change whose answer was lost."),
+        "explain": Subject("diagnosis.insight", "Explain an object's current or past state."),
+        "events": Subject("diagnosis.events", "Show the event history (audit trail)."),
+        "log": Subject("diagnosis.logs", "Read and collect the service logs of all nodes."),
+        "monitor": Subject("diagnosis.insight", "Watch groups and events live."),
+        "diagnose": Subject("diagnosis.validate", "Search the history and the logs for known failure patterns."),
+        "availability": Subject("diagnosis.availability", "Show uptime and outages."),
+        "outcome": Subject("nodes.cluster", "Show the outcome of a change whose answer was lost."),
     },
     "Configuration": {
-        "config": Subject("configuration", "Configure the cluster; export, apply, undo and back up."),
-        "quorum": Subject("quorum", "Show and change how the cluster decides which nodes may run."),
-        "fence": Subject("fence", "Create and test fence devices (STONITH)."),
-        "network": Subject("network", "Show and configure the networks between the nodes."),
-        "interface": Subject("network", "Show and configure the network interfaces of the nodes."),
-        "notification": Subject("notification", "Configure and test alerts by mail, web hook or program."),
-        "type": Subject("types", "Show, register and test resource types."),
-        "rename": Subject("cluster", "Rename the cluster."),
+        "config": Subject("administration.configuration", "Configure the cluster; export, apply, undo and back up."),
+        "quorum": Subject("nodes.quorum", "Show and change how the cluster decides which nodes may run."),
+        "fence": Subject("nodes.fence", "Create and test fence devices (STONITH)."),
+        "network": Subject("nodes.network", "Show and configure the networks between the nodes."),
+        "interface": Subject("nodes.network", "Show and configure the network interfaces of the nodes."),
+        "notification": Subject(
+            "administration.notification", "Configure and test alerts by mail, web hook or program."
+        ),
+        "type": Subject("services.types", "Show, register and test resource types."),
+        "rename": Subject("nodes.cluster", "Rename the cluster."),
     },
     "Databases and storage": {
-        "postgresql": Subject("postgresql", "Back up, restore and upgrade replicated PostgreSQL."),
-        "mirror": Subject("mirror", "Mirror a local disk between two nodes (DRBD)."),
-        "file-server": Subject("file_server", "Join file servers to Active Directory."),
+        "postgresql": Subject("storage.postgresql", "Back up, restore and upgrade replicated PostgreSQL."),
+        "mirror": Subject("storage.mirror", "Mirror a local disk between two nodes (DRBD)."),
+        "file-server": Subject("storage.file_server", "Join file servers to Active Directory."),
     },
     "Maintenance": {
-        "maintenance": Subject("maintenance", "Suspend automatic restarts and failovers."),
-        "operation": Subject("operation", "Follow and cancel restores, upgrades and other long operations."),
-        "rebalance": Subject("maintenance", "Move running groups to better nodes."),
-        "stop": Subject("whole_cluster", "Stop all groups, then all nodes."),
-        "start": Subject("whole_cluster", "Start all nodes."),
-        "upgrade": Subject("cluster", "Follow and finish a rolling upgrade."),
-        "version": Subject("cluster", "Show the version and the functional level."),
+        "maintenance": Subject("services.maintenance", "Suspend automatic restarts and failovers."),
+        "operation": Subject(
+            "administration.operation", "Follow and cancel restores, upgrades and other long operations."
+        ),
+        "rebalance": Subject("services.maintenance", "Move running groups to better nodes."),
+        "stop": Subject("nodes.whole_cluster", "Stop all groups, then all nodes."),
+        "start": Subject("nodes.whole_cluster", "Start all nodes."),
+        "upgrade": Subject("nodes.cluster", "Follow and finish a rolling upgrade."),
+        "version": Subject("nodes.cluster", "Show the version and the functional level."),
     },
     "Testing": {
-        "validate": Subject("validate", "Check for faults and weaknesses, without disruption."),
-        "validate-timing": Subject("insight", "Measure heartbeat delays, and recommend a timing profile."),
-        "simulate": Subject("insight", "Show what the cluster would do after an event."),
-        "stress": Subject("stress", "Fail, restart and move groups, and report the recovery times."),
+        "validate": Subject("diagnosis.validate", "Check for faults and weaknesses, without disruption."),
+        "validate-timing": Subject("diagnosis.insight", "Measure heartbeat delays, and recommend a timing profile."),
+        "simulate": Subject("diagnosis.insight", "Show what the cluster would do after an event."),
+        "stress": Subject("diagnosis.stress", "Fail, restart and move groups, and report the recovery times."),
     },
     "Access": {
-        "certificate": Subject("access", "Issue and revoke certificates for remote administration."),
-        "session": Subject("access", "List and end the sessions of the web console."),
-        "api": Subject("http_api", "Turn the HTTP API on and off."),
-        "token": Subject("http_api", "Create and revoke the tokens of the HTTP API."),
-        "clusters": Subject("cluster", "List the clusters that this account can reach."),
+        "certificate": Subject("administration.access", "Issue and revoke certificates for remote administration."),
+        "session": Subject("administration.access", "List and end the sessions of the web console."),
+        "api": Subject("administration.http_api", "Turn the HTTP API on and off."),
+        "token": Subject("administration.http_api", "Create and revoke the tokens of the HTTP API."),
+        "clusters": Subject("nodes.cluster", "List the clusters that this account can reach."),
     },
 }
 """The subjects in the order of the help."""
@@ -83,39 +87,48 @@ DERIVED: Final = ("postgresql", "operation", "api", "token")
 """The subjects whose cluster.exe form is derived from their declarations."""
 
 if TYPE_CHECKING:
-    from cluster_cli.commands import access as access
-    from cluster_cli.commands import availability as availability
-    from cluster_cli.commands import backups as backups
-    from cluster_cli.commands import cluster as cluster
     from cluster_cli.commands import common as common
-    from cluster_cli.commands import configuration as configuration
-    from cluster_cli.commands import events as events
-    from cluster_cli.commands import fence as fence
-    from cluster_cli.commands import file_server as file_server
-    from cluster_cli.commands import group as group
-    from cluster_cli.commands import group_creation as group_creation
-    from cluster_cli.commands import importing as importing
-    from cluster_cli.commands import insight as insight
-    from cluster_cli.commands import logs as logs
-    from cluster_cli.commands import maintenance as maintenance
-    from cluster_cli.commands import mirror as mirror
-    from cluster_cli.commands import network as network
-    from cluster_cli.commands import node as node
-    from cluster_cli.commands import notification as notification
-    from cluster_cli.commands import operation as operation
     from cluster_cli.commands import properties as properties
-    from cluster_cli.commands import quorum as quorum
-    from cluster_cli.commands import resource as resource
-    from cluster_cli.commands import restart as restart
     from cluster_cli.commands import secret_values as secret_values
-    from cluster_cli.commands import setup as setup
-    from cluster_cli.commands import stress as stress
-    from cluster_cli.commands import types as types
-    from cluster_cli.commands import validate as validate
-    from cluster_cli.commands import whole_cluster as whole_cluster
+    from cluster_cli.commands.administration import access as access
+    from cluster_cli.commands.administration import backups as backups
+    from cluster_cli.commands.administration import configuration as configuration
+    from cluster_cli.commands.administration import importing as importing
+    from cluster_cli.commands.administration import notification as notification
+    from cluster_cli.commands.administration import operation as operation
+    from cluster_cli.commands.diagnosis import availability as availability
+    from cluster_cli.commands.diagnosis import events as events
+    from cluster_cli.commands.diagnosis import insight as insight
+    from cluster_cli.commands.diagnosis import logs as logs
+    from cluster_cli.commands.diagnosis import stress as stress
+    from cluster_cli.commands.diagnosis import validate as validate
+    from cluster_cli.commands.nodes import cluster as cluster
+    from cluster_cli.commands.nodes import fence as fence
+    from cluster_cli.commands.nodes import network as network
+    from cluster_cli.commands.nodes import node as node
+    from cluster_cli.commands.nodes import quorum as quorum
+    from cluster_cli.commands.nodes import setup as setup
+    from cluster_cli.commands.nodes import whole_cluster as whole_cluster
+    from cluster_cli.commands.services import group as group
+    from cluster_cli.commands.services import group_creation as group_creation
+    from cluster_cli.commands.services import maintenance as maintenance
+    from cluster_cli.commands.services import resource as resource
+    from cluster_cli.commands.services import restart as restart
+    from cluster_cli.commands.services import types as types
+    from cluster_cli.commands.storage import file_server as file_server
+    from cluster_cli.commands.storage import mirror as mirror
 else:
+    _PATHS = (
+        *(subject.module for subject in SUBJECTS.values()),
+        "administration.backups",
+        "administration.importing",
+        "services.group_creation",
+        "services.restart",
+    )
 
     def __getattr__(name: str) -> object:
+        """Import a module by its last name, so that the cluster.exe grammar can refer to ``commands.group``."""
         if name.startswith("__"):
             raise AttributeError(name)
-        return importlib.import_module(f"{__name__}.{name}")
+        path = next((path for path in _PATHS if path.endswith(f".{name}")), name)
+        return importlib.import_module(f"{__name__}.{path}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.model.user_input import units
 from cluster_cli.lists import split_list
 

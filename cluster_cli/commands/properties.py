@@ -8,9 +8,9 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.arguments import Assigned
-from clussvc.api.owners import Owner
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.owners import Owner
 from clussvc.model.security.mask import MASK, SECRET_PROPERTIES
 from clussvc.model.user_input import units
 from cluster_cli import commands

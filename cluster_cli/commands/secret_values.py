@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from clussvc import api
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli.session import CommandFailed, Session, UsageError
 

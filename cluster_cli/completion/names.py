@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
-from clussvc.api.owners import Owner
 from clussvc.api.requests import Query, R
+from clussvc.api.support.owners import Owner
 from clussvc.model.errors import ClusterError
 from cluster_cli.session import CommandFailed
 

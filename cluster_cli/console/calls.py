@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import Parameter, commands_of

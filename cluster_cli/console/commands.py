@@ -12,7 +12,9 @@ from clussvc.api.requests import Change, declaration_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.secrets import MASK
 from cluster_cli import render
-from cluster_cli.commands import configuration, preview, running
+from cluster_cli.commands import preview
+from cluster_cli.commands.administration import configuration
+from cluster_cli.commands.services import running
 from cluster_cli.console import conflicts, previews
 from cluster_cli.console.calls import Call
 from cluster_cli.console.confinement import confined

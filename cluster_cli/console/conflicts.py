@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import assigned
 from clussvc.model.security.secrets import MASK
 from cluster_cli.session import CommandFailed
 

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from clussvc import api
-from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.user_input.text import normalize_name

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc import api
-from clussvc.api.owners import Owner
+from clussvc.api.support.owners import Owner
 from cluster_cli import commands, render
 from cluster_cli.grammar.spec import Invocation, Option
 from cluster_cli.lists import split_list

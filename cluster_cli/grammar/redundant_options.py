@@ -5,7 +5,7 @@ Such an option cannot narrow its action. The command runs if the fact is true, a
 
 from __future__ import annotations
 
-from clussvc.api.owners import Owner
+from clussvc.api.support.owners import Owner
 from cluster_cli.commands import common
 from cluster_cli.grammar.spec import Invocation
 from cluster_cli.session import CommandFailed, Session

@@ -8,7 +8,7 @@ from enum import Enum, unique
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from cluster_cli import commands
 from cluster_cli.render import Screen
 from cluster_cli.session import Session, UsageError

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from cluster_cli.commands import DERIVED, SUBJECTS
 from cluster_cli.grammar import modifiers

@@ -19,9 +19,9 @@ from typing import Annotated, Any, Final, NamedTuple, Union, get_args, get_origi
 import msgspec
 
 from clussvc import api
-from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change, ChangeType, Declaration, QueryType, Start, StartType
-from clussvc.api.signatures import type_hints
+from clussvc.api.support.arguments import Assigned, assigned
+from clussvc.api.support.signatures import type_hints
 from clussvc.model.messages import Message
 from cluster_cli.http_api.errors import bad_argument
 from cluster_cli.lists import split_list

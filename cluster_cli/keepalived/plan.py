@@ -9,8 +9,8 @@ from ipaddress import IPv4Network, IPv6Network
 from typing import Any
 
 from clussvc import api
-from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.security.secrets import masked_text
 
 Properties = Mapping[str, str | list[str]]

@@ -13,8 +13,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused, connect, listed_target
-from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change, Query
+from clussvc.api.support.arguments import assigned
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from clussvc.nlb.config.port_rule import RuleScope

@@ -13,7 +13,7 @@ from typing import Any, Final
 from xml.etree.ElementTree import Element
 
 from clussvc import api
-from clussvc.api.arguments import Assigned, assigned
+from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.security.secrets import is_secret_parameter, masked_value
 from clussvc.model.user_input.pacemaker_durations import duration_ms
 from cluster_cli.pacemaker.cib import Cib, is_true, score_of, time_ms

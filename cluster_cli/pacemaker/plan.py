@@ -7,8 +7,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
 from clussvc import api
-from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
 

@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from clussvc import api
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.mirrors import PHYSICAL_DISK

@@ -6,7 +6,7 @@ import msgspec
 
 from clussvc import api
 from clussvc.admin.client import ClusterClient
-from clussvc.api.signatures import type_hints
+from clussvc.api.support.signatures import type_hints
 
 
 def validate(declaration, answer):

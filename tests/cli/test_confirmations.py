@@ -10,7 +10,7 @@ import pytest
 
 from clussvc.admin.client import connect
 from cluster_cli import impact
-from cluster_cli.commands import moving
+from cluster_cli.commands.services import moving
 from cluster_cli.execution import run_command
 from cluster_cli.grammar.syntax import parse
 from cluster_cli.session import CommandFailed, Session

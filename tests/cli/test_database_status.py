@@ -20,7 +20,7 @@ from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import HealthFault, ResourceState
 from clussvc.model.view import Channel, DisksView, LinkFault
 from cluster_cli.output.databases import summary
-from tests.cli.test_aliases import access, cluster  # noqa: F401
+from tests.cli.syntax.test_aliases import access, cluster  # noqa: F401
 from tests.unit.health.samples import ISOLATED, MEMBER, after
 
 # ruff: noqa: F811 -- the imported fixtures are parameters

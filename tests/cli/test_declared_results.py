@@ -16,7 +16,7 @@ from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.api.requests import Plain, QueryType, declaration_of, plain
-from clussvc.api.signatures import argument_types, type_hints
+from clussvc.api.support.signatures import argument_types, type_hints
 from clussvc.service.workers.sampler import Sampler
 from tests.cli.declared_results import validate
 from tests.cli.fake_access import FakeAccess
@@ -214,7 +214,8 @@ def test_argument_types_are_the_declared_ones():
 def test_neither_commands_nor_handlers_load_the_result_types():
     program = """
 import sys, cluster_cli.main, clussvc.admin.server, clussvc.admin.handlers.registry as registry
-from clussvc.api import declarations, signatures
+from clussvc.api import declarations
+from clussvc.api.support import signatures
 [registry.HANDLERS[each.object] and signatures.argument_types(each) for each in declarations()]
 print([name for name in sys.modules if name.startswith("clussvc.api.results.")])
 """

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.many import _batch_refusal
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from clussvc.operations.cluster import Failed
 from clussvc.operations.domain_properties import uses_keytab_of
 from clussvc.operations.kinds import adoption as adoption_kind

@@ -16,8 +16,8 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
 from clussvc.model.settings import RELEASED_PROFILES, Timing, parse_profile
 from clussvc.model.states import NodePhase
-from clussvc.model.witness import Witness
-from clussvc.model.witness_url import is_store_url
+from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness_url import is_store_url
 from clussvc.ports import ClusterAccess
 from clussvc.quorum.witness import LEASE_SHARE, SILENT_HEARTBEATS
 

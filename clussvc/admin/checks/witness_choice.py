@@ -10,8 +10,8 @@ from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Flag, Message, Suggestion
 from clussvc.model.reports import Report
-from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
-from clussvc.model.witness_url import daemon_client_name, is_store_url, parse_store_url
+from clussvc.model.voting.witness import WITNESS_PATH_LENGTH_MAX, Witness
+from clussvc.model.voting.witness_url import daemon_client_name, is_store_url, parse_store_url
 from clussvc.ports import ClusterAccess
 
 

@@ -32,8 +32,8 @@ from clussvc.admin.document.layout import (
 from clussvc.admin.document.references import References, reference_changes, references_of, shared_references
 from clussvc.admin.list_values import as_declared
 from clussvc.admin.restore.steps import property_batches, size_of
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.object_values import (
     ALTERNATIVES,

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from clussvc import api
-from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.constraints.dependencies import FOLLOWS, KINDS, REFERENCE_PROPERTIES
 from clussvc.model.config import Group
 

@@ -43,7 +43,7 @@ from clussvc.admin.checks.switchovers import switchover_notes
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
 from clussvc.admin.fencing import Fenced
-from clussvc.admin.handlers.request_ids import bind_request
+from clussvc.admin.handlers.support.request_ids import bind_request
 from clussvc.admin.many import DryRun, prepare, single_claim_refusal
 from clussvc.admin.redaction import redact_answer, redactor_of_call
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
@@ -51,10 +51,10 @@ from clussvc.admin.views import dto
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.views.stored_output import without_printed_secrets
 from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryType, StartType
-from clussvc.api.signatures import argument_types
+from clussvc.api.support.signatures import argument_types
 from clussvc.codec import from_plain, to_plain
 from clussvc.global_update import updates
-from clussvc.global_update.apply.certificates import is_revoked
+from clussvc.global_update.apply.credentials.certificates import is_revoked
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.indirect_stops import indirect_stop_notes
@@ -149,7 +149,7 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
                 of_session, tokens = self.access.console_sessions().caller_of, self.access.config().api_tokens
                 caller = on_behalf(self.caller, kwargs.pop("behalf"), of_session, tokens)
                 self = type(self)(self.access, caller, self.kinds)
-            answer = attempt(self, *args, **kwargs)
+            answer = _attempt(self, declared, method, args, dict(kwargs))
             if "report" in answer or (changes and answer["notes"]):
                 by_value = self.caller.role is Role.ADMINISTRATOR
                 answer = redact_answer(answer, self.access.redactor(), (args, kwargs), by_value=by_value)
@@ -157,45 +157,50 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
                 _log_refusal(self.caller, declared.name, args[1:2], answer["report"])
             return answer
 
-        def attempt(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
-            try:
-                self.require(declared.role)
-                if declared.nature == "credential" and self.caller.token:
-                    raise Refused(_NOT_FOR_TOKENS)
-                request, self._redacts_output = None, not changes and method.__name__ != "fingerprint"
-                if not changes and kwargs.pop("fresh", False) is not False:
-                    self.catch_up()
-                if changes:
-                    self.reason = self.checked_reason(kwargs.pop("reason", ""), args)
-                    if not args:
-                        raise Refused(reports.bad_argument("The first argument of a change must be a request id."))
-                    request, args = self.request_id(args[0]), args[1:]
-                arguments = checked_arguments(declared, args, kwargs)
-                if request is not None:
-                    # The id is stored with a digest of these, against which a password could be guessed.
-                    digested = declared.storable(arguments) if isinstance(declared, StartType) else arguments
-                    request = self.bound_request_id(request, declared.name, digested)
-                    if is_start:
-                        return {"ok": method(self, request, arguments), "notes": []}
-                    if request in self.config.recent:
-                        return self.answer(recent_refusal(self.config, request))
-                result = method(self, **arguments)
-                if changes:
-                    return self.answer(self.execute(result, request))
-                return {"ok": to_plain(result), "notes": dto.notes_of(self.access.view(), self.config)}
-            except Refused as refused:
-                return {"report": refused.report.to_plain()}
-            except ClusterError as error:
-                return {"report": dto.error_of(error)}
-            except Exception:
-                # A bug. Log the traceback, and tell the client only where to find it.
-                log.exception("admin.defect in %s", declared.name)
-                message = f"An internal error occurred in {declared.name}; see the service log for details."
-                return {"report": Report(code="internal-error", status=1, message=message).to_plain()}
-
         return cast(Exposed, Pyro5.server.expose(call))
 
     return decorate
+
+
+def _attempt(
+    handler: Handler, declared: Declaration, method: Callable[..., Any], args: tuple[Any, ...], kwargs: Plain
+) -> Plain:
+    """Check a request, run its handler method, and return the answer or the refusal."""
+    changes = isinstance(declared, ChangeType | StartType)
+    try:
+        handler.require(declared.role)
+        if declared.nature == "credential" and handler.caller.token:
+            raise Refused(_NOT_FOR_TOKENS)
+        request, handler._redacts_output = None, not changes and method.__name__ != "fingerprint"
+        if not changes and kwargs.pop("fresh", False) is not False:
+            handler.catch_up()
+        if changes:
+            handler.reason = handler.checked_reason(kwargs.pop("reason", ""), args)
+            if not args:
+                raise Refused(reports.bad_argument("The first argument of a change must be a request id."))
+            request, args = handler.request_id(args[0]), args[1:]
+        arguments = checked_arguments(declared, args, kwargs)
+        if request is not None:
+            # The id is stored with a digest of these, against which a password could be guessed.
+            digested = declared.storable(arguments) if isinstance(declared, StartType) else arguments
+            request = handler.bound_request_id(request, declared.name, digested)
+            if isinstance(declared, StartType):
+                return {"ok": method(handler, request, arguments), "notes": []}
+            if request in handler.config.recent:
+                return handler.answer(recent_refusal(handler.config, request))
+        result = method(handler, **arguments)
+        if changes:
+            return handler.answer(handler.execute(result, request))
+        return {"ok": to_plain(result), "notes": dto.notes_of(handler.access.view(), handler.config)}
+    except Refused as refused:
+        return {"report": refused.report.to_plain()}
+    except ClusterError as error:
+        return {"report": dto.error_of(error)}
+    except Exception:
+        # A bug. Log the traceback, and tell the client only where to find it.
+        log.exception("admin.defect in %s", declared.name)
+        message = f"An internal error occurred in {declared.name}; see the service log for details."
+        return {"report": Report(code="internal-error", status=1, message=message).to_plain()}
 
 
 def _with_chunking(handler: Handler, respond: Callable[..., Plain], args: tuple[Any, ...], kwargs: Plain) -> Plain:

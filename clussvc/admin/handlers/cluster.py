@@ -13,20 +13,20 @@ from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import common_changes_of, private_changes_of, private_rows
-from clussvc.admin.handlers.waiting import wait_for_operation
+from clussvc.admin.handlers.support.properties import common_changes_of, private_changes_of, private_rows
+from clussvc.admin.handlers.support.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
 from clussvc.admin.own_certificate import expiry_ms_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.admin.views import dto
 from clussvc.admin.views.health import assess, recent_tolerance
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change, encoded
+from clussvc.api.support.arguments import Assigned
 from clussvc.codec import config_digest
 from clussvc.global_update import updates
-from clussvc.global_update.apply.certificates import is_revoked
 from clussvc.global_update.apply.cluster import set_cluster_properties
+from clussvc.global_update.apply.credentials.certificates import is_revoked
 from clussvc.global_update.result import Accepted
 from clussvc.global_update.updates import Update
 from clussvc.groups.progress import Operation, Progress, of_cluster_stop, of_group, of_node, of_quorum, of_resource
@@ -60,7 +60,7 @@ from clussvc.model.reports import Report
 from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import (

@@ -11,9 +11,9 @@ from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_rows, raise_if_refused
+from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_rows, raise_if_refused
 from clussvc.admin.values import private_changes
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.global_update import updates
 from clussvc.global_update.apply.fencing import delete_fence_device, set_fence_device_properties
 from clussvc.global_update.result import Accepted, Result

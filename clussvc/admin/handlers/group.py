@@ -16,7 +16,7 @@ from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.admin.checks.targets import recheck_unready
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import (
+from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     common_rows,
     private_changes_of,
@@ -25,8 +25,8 @@ from clussvc.admin.handlers.properties import (
 )
 from clussvc.admin.views import dto, instances
 from clussvc.admin.views.health import assess, assess_with_history
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import encoded
+from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
@@ -35,7 +35,7 @@ from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.suspended import suspension_sentence
-from clussvc.health.constraint_report import dependency_report, firm_dependent_rows
+from clussvc.health.constraints.constraint_report import dependency_report, firm_dependent_rows
 from clussvc.health.observed import is_current, observed
 from clussvc.health.report import group_report, problem_rows
 from clussvc.model.config import Group

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.admin.handlers.base import CLOCKS_AGE_MS, WHO_LENGTH_MAX, Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import private_changes_of
+from clussvc.admin.handlers.support.properties import private_changes_of
 from clussvc.admin.roles import Role, find_role
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from clussvc.api.token import DEFAULT_VALID_S
 from clussvc.global_update.updates import CreateApiToken, RevokeApiToken, SetClusterProperties, Update
 from clussvc.model import reports

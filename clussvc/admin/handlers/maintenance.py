@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, cast
 from clussvc import api
 from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, answers, makes
 from clussvc.admin.handlers.console_access import ConsoleAccess
-from clussvc.admin.handlers.request_ids import find_request
+from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain

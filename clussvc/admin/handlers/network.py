@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
+from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.views import dto, networks
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.config import PING_TARGETS, Network

@@ -15,7 +15,7 @@ from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, cast
 
 from clussvc import api
-from clussvc.admin.checks.nlb_deletion import resources_to_delete
+from clussvc.admin.checks.network.nlb_deletion import resources_to_delete
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.views.dto import admin_addresses
 from clussvc.admin.views.nlb_findings import config_mismatches, failed_hosts, farm_findings, host_findings

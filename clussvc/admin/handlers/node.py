@@ -10,16 +10,16 @@ from clussvc.admin import fencing
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
 from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import common_changes_of, common_rows, private_changes_of, private_rows
+from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.views import dto
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.capacity import Usage
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.planning import drain
 from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.reporting.status import is_unused_default_group
-from clussvc.health.constraint_report import capacity_rows
+from clussvc.health.constraints.constraint_report import capacity_rows
 from clussvc.health.two_nodes import tie_warnings
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError

@@ -11,8 +11,8 @@ from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network.addresses import address_notes, address_refusal
 from clussvc.admin.checks.network.network_names import name_notes, name_refusal
+from clussvc.admin.checks.network.port_rule_references import delete_update, rename_update
 from clussvc.admin.checks.ocf_identity import instance_refusal, with_instance
-from clussvc.admin.checks.port_rule_references import delete_update, rename_update
 from clussvc.admin.checks.promotion import (
     ban_refusal,
     force_refusal,
@@ -21,7 +21,7 @@ from clussvc.admin.checks.promotion import (
     with_best_placement,
 )
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import (
+from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     common_rows,
     private_rows,
@@ -31,7 +31,7 @@ from clussvc.admin.handlers.properties import (
 from clussvc.admin.list_values import comma_notes
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto, instances
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.global_update import updates
 from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update

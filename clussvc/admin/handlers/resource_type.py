@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
-from clussvc.admin.handlers.properties import common_changes_of, private_rows, raise_if_refused
+from clussvc.admin.handlers.support.properties import common_changes_of, private_rows, raise_if_refused
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias

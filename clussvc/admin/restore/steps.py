@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.wire import CHANGES_MAX
-from clussvc.api.arguments import Assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned
 from clussvc.codec import PROPOSAL_BYTES_MAX
 
 STEP_BYTES_MAX: Final = PROPOSAL_BYTES_MAX * 3 // 4

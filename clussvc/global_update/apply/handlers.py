@@ -8,8 +8,6 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from clussvc.global_update.apply import (
-    api_tokens,
-    certificates,
     checkpoints,
     cluster,
     constraints,
@@ -29,6 +27,7 @@ from clussvc.global_update.apply import (
     states,
     suspension,
 )
+from clussvc.global_update.apply.credentials import api_tokens, certificates
 from clussvc.global_update.apply.network import networks
 from clussvc.global_update.apply.quorum import access, change, timing, witness
 from clussvc.global_update.apply.replicas import sync_set

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import assigned
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome, WaitState

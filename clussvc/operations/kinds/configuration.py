@@ -78,7 +78,9 @@ def _make_steps(run: Run, compare: Query[Any], step: Callable[[str], Change]) ->
     except Failed as failed:
         if not run.state["made"]:
             raise
-        reason = failed.message.replace("nothing was done", "this step was not made")
+        reason = (
+            "The configuration was changed meanwhile." if failed.code == "configuration-changed" else failed.message
+        )
         message = f"{_partly_made(run)} The next one failed: {reason}\nRepeat the command to see what is left."
         raise Failed(failed.status, message, failed.code) from failed
 

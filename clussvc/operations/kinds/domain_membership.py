@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.arguments import assigned
 from clussvc.api.requests import Change, plain
+from clussvc.api.support.arguments import assigned
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.resources import domains
 from clussvc.operations import domain_properties as properties

@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.owners import Owner
 from clussvc.api.requests import Change
+from clussvc.api.support.owners import Owner
 from clussvc.operations import waits
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step
 from clussvc.operations.run import Run

@@ -29,7 +29,7 @@ from typing import Any
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
 from clussvc.quorum.devices.witness_records import (
     CONTENT_BYTES_MAX,

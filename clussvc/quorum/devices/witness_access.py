@@ -7,8 +7,8 @@ import statistics
 import time
 from typing import TYPE_CHECKING, Final
 
-from clussvc.model.witness import Witness
-from clussvc.model.witness_url import is_store_url
+from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness_url import is_store_url
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
 
 if TYPE_CHECKING:

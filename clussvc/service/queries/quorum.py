@@ -25,7 +25,7 @@ from clussvc.consensus.disk.device_worker import check_identity
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.ports import ClusterAccess
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
 from clussvc.quorum.devices.witness_access import measure_decision_ms, open_witness

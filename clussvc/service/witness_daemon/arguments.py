@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.witness_url import DAEMON_PORT
+from clussvc.model.voting.witness_url import DAEMON_PORT
 
 DEFAULT_DATA: Final = Path("/var/lib/clussvc-witness")
 _ACTIONS: Final = {

@@ -28,7 +28,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from clussvc.linux.files import locked_directory, sync_directory, write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import CLIENT_NAME
+from clussvc.model.voting.witness_url import CLIENT_NAME
 from clussvc.quorum.devices.stores.credentials import DaemonCredential
 
 SECRETS_MAX: Final = 8

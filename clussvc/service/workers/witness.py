@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness import Witness
-from clussvc.model.witness_url import is_store_url
+from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness_url import is_store_url
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
 from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness
 from clussvc.quorum.devices.witness_access import open_witness

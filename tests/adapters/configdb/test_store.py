@@ -33,7 +33,7 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.states import ResourceState
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from tests.adapters.configdb.values import entries_at, entry, numbered
 
 

@@ -12,7 +12,7 @@ import pytest
 from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.quorum.devices import file_share_witness as module
 from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter, not_independent_reason, server_of

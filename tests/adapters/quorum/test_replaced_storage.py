@@ -15,7 +15,7 @@ import pytest
 from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.quorum.devices.factory import open_device
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
 from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness

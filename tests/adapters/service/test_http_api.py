@@ -7,7 +7,7 @@ from contextlib import ExitStack
 
 from clussvc import api
 from clussvc.admin.client import connect
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from tests.adapters.resources.types.conftest import needs
 from tests.adapters.service.test_daemon import Machine, token_for
 from tests.cli.http_api.support import curl, curl_argv, json_body

@@ -22,7 +22,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.service.main import main
 from clussvc.setup import leftovers

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.states import NodePhase
-from cluster_cli.commands import whole_cluster
+from cluster_cli.commands.nodes import whole_cluster
 from cluster_cli.polling import describe_pending
 from cluster_cli.session import WaitState
-from tests.cli.test_linux_style import access, run
+from tests.cli.syntax.test_linux_style import access, run
 
 __all__ = ["access", "run"]
 

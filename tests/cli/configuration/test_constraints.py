@@ -14,7 +14,7 @@ from clussvc.admin.views.health import assess
 from clussvc.global_update.updates import RestartResources, SetResourceProperties
 from clussvc.insight.outages import GroupHistory
 from clussvc.metrics.status import health_gauges
-from cluster_cli.commands.configuration import NOTHING_CHANGED
+from cluster_cli.commands.administration.configuration import NOTHING_CHANGED
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 from tests.cli.configuration.test_undo import CANCELLED, CONFLICT, made
 

@@ -14,7 +14,7 @@ import sys
 import pytest
 
 from clussvc import api
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from tests.adapters.resources.types.conftest import needs
 from tests.cli.http_api.support import curl, json_body, served_api
 from tests.docs.pages import DOCS

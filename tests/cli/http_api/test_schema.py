@@ -13,7 +13,7 @@ from hypothesis_jsonschema import from_schema
 from openapi_spec_validator import OpenAPIV31SpecValidator
 
 from clussvc import api
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from cluster_cli.http_api import openapi
 from cluster_cli.http_api.routes import routes
 from tests.cli.fake_access import NODES, FakeAccess

@@ -11,7 +11,7 @@ from clussvc import codec
 from clussvc.admin.server import AdminServer
 from clussvc.insight.findings import FAIL, WARNING, disabled_device_findings
 from clussvc.model.resources.probes import Activity
-from cluster_cli.commands import importing
+from cluster_cli.commands.administration import importing
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess

@@ -6,8 +6,8 @@ import pytest
 
 from clussvc.global_update.apply.quorum.access import report_quorum_access
 from clussvc.global_update.updates import ReportQuorumAccess
-from cluster_cli.commands.quorum import _witness_state
-from tests.cli.test_linux_style import access, run
+from cluster_cli.commands.nodes.quorum import _witness_state
+from tests.cli.syntax.test_linux_style import access, run
 
 __all__ = ["access", "run"]
 

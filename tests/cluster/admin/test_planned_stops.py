@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.commands.running import STATUS_KILLED
+from cluster_cli.commands.services.running import STATUS_KILLED
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import REPOSITORY, Lab, environment

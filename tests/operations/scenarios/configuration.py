@@ -2,7 +2,7 @@
 
 from clussvc import api
 from clussvc.admin.document import document_of
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from clussvc.model.records import Selection
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess
 from tests.operations.harness import Scenario

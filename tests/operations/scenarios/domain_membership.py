@@ -1,7 +1,7 @@
 """A File Server joins and leaves a domain, whose jobs are simulated."""
 
 from clussvc import api
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import StartOperation
 from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.operations.arguments import unpack

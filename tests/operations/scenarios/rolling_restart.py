@@ -1,7 +1,7 @@
 """Restarts of groups and resources."""
 
 from clussvc import api
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import Batch, RestartResources, SetResourceWarning
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess

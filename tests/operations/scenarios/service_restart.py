@@ -1,7 +1,7 @@
 """The in-place restart of a node."""
 
 from clussvc import api
-from clussvc.api.arguments import assigned
+from clussvc.api.support.arguments import assigned
 from tests.operations.harness import Scenario
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.handlers.request_ids import find_request
+from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.model.config import Config
 from clussvc.model.ids import ClusterId, RequestId
 

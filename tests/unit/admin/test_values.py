@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.admin.values import common_changes, private_changes
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
 from clussvc.model.monitor_messages import PropertyValue

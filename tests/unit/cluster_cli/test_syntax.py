@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.api.arguments import Assigned
+from clussvc.api.support.arguments import Assigned
 from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.grammar.spec import Argument, Invocation
 from cluster_cli.grammar.syntax import FORMATS, SyntaxProblem, parse, usage

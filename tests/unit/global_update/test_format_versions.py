@@ -14,7 +14,7 @@ from clussvc.model.ids import GroupId, RequestId
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_ON_THE_WIRE_MAX
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 FIELDS_AT_FAB5760 = {

@@ -8,11 +8,11 @@ from clussvc.compat.events import silences_in
 from clussvc.insight.absences import describe_missing_nodes
 from clussvc.insight.outages import EventIndex
 from clussvc.insight.past import outage_steps
-from clussvc.model.missing_votes import describe_missing_votes
 from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author
 from clussvc.model.reports import no_quorum
 from clussvc.model.service_log.lines import LogLine
+from clussvc.model.voting.missing_votes import describe_missing_votes
 from tests.unit.insight.test_outages import BACK, POWER_LOSS, history
 
 LOST = with_times(describe_missing_votes({"B": 5_000}, {"had been stopped": ["C"]}), 400_000, 0)

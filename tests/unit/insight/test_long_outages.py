@@ -10,11 +10,11 @@ from clussvc.insight.availability import availability
 from clussvc.insight.operations import describe_maintenance
 from clussvc.insight.outages import EventIndex
 from clussvc.insight.past import describe_node_loss, describe_outage, outage_steps, preceding_changes
-from clussvc.model.missing_votes import describe_missing_votes
 from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author, ValueChange
 from clussvc.model.reports import outcome_unknown
 from clussvc.model.states import ResourceState
+from clussvc.model.voting.missing_votes import describe_missing_votes
 from tests.unit.insight.test_outages import BACK, figures, history
 from tests.unit.insight.test_past import line
 

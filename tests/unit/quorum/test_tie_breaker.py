@@ -11,7 +11,7 @@ from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import NodePhase
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.quorum.tie_breaker import VoteStep, next_step
 from clussvc.quorum.virtual_voter import WitnessDecision, dropped_vote_voter, witness_voter
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer

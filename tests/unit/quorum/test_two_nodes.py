@@ -17,7 +17,7 @@ from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId, RequestId
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.states import NodePhase
 from clussvc.model.view import TIE_REMEDY, LiveView, PeerView
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 

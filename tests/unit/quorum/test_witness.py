@@ -9,7 +9,7 @@ import pytest
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.settings import LAN
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import (
     FIRST_WAIT_MS,

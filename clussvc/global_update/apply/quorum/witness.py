@@ -18,8 +18,8 @@ from clussvc.model.config import Config
 from clussvc.model.messages import Message
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Report, Severity, bad_argument, last_node, stale, voters_changed, witness_refused
-from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
-from clussvc.model.witness_url import CREDENTIAL_LENGTH_MAX, is_store_url
+from clussvc.model.voting.witness import WITNESS_PATH_LENGTH_MAX, Witness
+from clussvc.model.voting.witness_url import CREDENTIAL_LENGTH_MAX, is_store_url
 
 _TOKEN = re.compile(r"[0-9a-f]{16}", re.ASCII)
 

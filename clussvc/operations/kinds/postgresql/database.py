@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.api.arguments import Assigned, assigned
 from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Planner
 from clussvc.operations.kinds.postgresql.jobs import run_job

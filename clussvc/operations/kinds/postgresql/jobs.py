@@ -29,6 +29,14 @@ _PROGRESS_INTERVAL_S: Final = 5.0
 _CRASHES_MAX: Final = 3
 
 
+class JobFailed(Failed):
+    """A job has ended with an error. ``error`` is the job's own text, without the node."""
+
+    def __init__(self, node: str, error: str, code: str) -> None:
+        super().__init__(1, f"{node}: {error.rstrip('.')}.", code)
+        self.error = error
+
+
 def run_job(
     cluster: Cluster,
     group: str,
@@ -47,7 +55,7 @@ def run_job(
         state = _follow(cluster, node, start, api.postgresql.job(node, job_id), show)
         if "error" not in state:
             return state["result"]
-        failed = Failed(1, f"{node}: {state['error'].rstrip('.')}.", state["code"])
+        failed = JobFailed(node, state["error"], state["code"])
         if not isinstance(cluster, Run):
             raise failed
         cluster.save(failed_jobs=cluster.state.get("failed_jobs", 0) + 1)

@@ -16,6 +16,7 @@ from clussvc.api.requests import StartType
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Plan
 from clussvc.operations.kinds.postgresql.database import failure
+from clussvc.operations.kinds.postgresql.jobs import JobFailed
 from clussvc.operations.run import Run
 
 _LABELS: Final = {"problems": "Problem", "risks": "Warning", "notes": "Note"}
@@ -38,7 +39,7 @@ class Findings:
         try:
             self.add(node, check(node))
         except Failed as failed:
-            self.add(node, {"problems": [failed.message.removeprefix(f"{node}: ")]})
+            self.add(node, {"problems": [failed.error if isinstance(failed, JobFailed) else failed.message]})
 
     def sentences(self, kind: str) -> list[str]:
         """Return the findings of one kind, each with its nodes."""

@@ -16,7 +16,7 @@ from email.utils import format_datetime
 from typing import Final, Protocol, assert_never
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import CREDENTIAL_LENGTH_MAX, DAEMON_CREDENTIAL, StoreKind, StoreLocation
+from clussvc.model.voting.witness_url import CREDENTIAL_LENGTH_MAX, DAEMON_CREDENTIAL, StoreKind, StoreLocation
 from clussvc.quorum.devices.stores.transport import HttpRequest
 
 AZURE_VERSION: Final = "2021-08-06"

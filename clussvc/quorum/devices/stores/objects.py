@@ -10,7 +10,7 @@ from email.utils import parsedate_to_datetime
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import CREDENTIAL_REJECTED, StoreKind, StoreLocation
+from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED, StoreKind, StoreLocation
 from clussvc.quorum.devices.stores.credentials import DaemonCredential, parse_credential
 from clussvc.quorum.devices.stores.transport import HttpRequest, HttpResponse, Transport
 

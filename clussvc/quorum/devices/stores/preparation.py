@@ -15,8 +15,8 @@ from contextlib import ExitStack, closing
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness import Witness
-from clussvc.model.witness_url import StoreKind, parse_store_url
+from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness_url import StoreKind, parse_store_url
 from clussvc.quorum.devices.file_share_witness import served_by_node
 from clussvc.quorum.devices.stores.objects import IDENTITY, TRIAL_PREFIX, ObjectStore, StoreError
 from clussvc.quorum.devices.stores.witness import IGNORES_CONDITIONS, identity_record

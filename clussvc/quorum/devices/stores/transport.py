@@ -26,7 +26,7 @@ from typing import Final
 
 from clussvc.linux.connection_table import shut_down
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import StoreLocation
+from clussvc.model.voting.witness_url import StoreLocation
 from clussvc.quorum.devices.stores.connecting import connect_to_any
 
 TIMEOUT_S: Final = 2.5

@@ -20,8 +20,8 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness import Witness
-from clussvc.model.witness_url import StoreKind, parse_store_url
+from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness_url import StoreKind, parse_store_url
 from clussvc.quorum.devices.stores.objects import EMPTIED, IDENTITY, TRIAL_PREFIX, ObjectStore
 from clussvc.quorum.devices.witness_records import (
     decision_name,

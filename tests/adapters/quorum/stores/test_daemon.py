@@ -9,8 +9,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.model.witness import Witness
-from clussvc.model.witness_url import parse_store_url
+from clussvc.model.voting.witness import Witness
+from clussvc.model.voting.witness_url import parse_store_url
 from clussvc.quorum.devices.stores import preparation
 from clussvc.quorum.devices.stores.credentials import parse_credential
 from clussvc.quorum.devices.stores.transport import HttpRequest, Transport

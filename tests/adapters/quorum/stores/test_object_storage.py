@@ -13,7 +13,7 @@ from clussvc.core.events import WitnessChecked
 from clussvc.http_server import Response
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.devices.stores import objects, preparation, transport
 from clussvc.quorum.devices.stores import witness as witness_module

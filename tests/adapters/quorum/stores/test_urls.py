@@ -3,7 +3,7 @@
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import parse_store_url
+from clussvc.model.voting.witness_url import parse_store_url
 from clussvc.quorum.devices.stores.credentials import parse_credential
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.port_rule_references import delete_update, rename_update
+from clussvc.admin.checks.network.port_rule_references import delete_update, rename_update
 from clussvc.admin.handlers.base import Refused
 from clussvc.global_update.instances import with_instances
 from clussvc.global_update.updates import DeleteResource

@@ -21,7 +21,7 @@ from clussvc.groups.reporting.what_if import (
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.model.witness import Witness
+from clussvc.model.voting.witness import Witness
 from tests.unit.groups.samples import APP, N1, N2, N3, NOW_MS, SITE, SQL, WEB, cluster, group, node, resource
 
 HEALTHY = cluster(

@@ -1,0 +1,71 @@
+"""Property listings and private property changes that several handlers share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from clussvc.admin.handlers.base import Refused
+from clussvc.admin.values import common_changes, private_changes
+from clussvc.admin.views import dto
+from clussvc.api.support.arguments import Assigned
+from clussvc.global_update.secret_values import Holder, shown_private
+from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.properties import common_values, kind_of
+from clussvc.model.reports import Report
+from clussvc.model.resources.resource_type import TypeDeclaration
+
+if TYPE_CHECKING:
+    from clussvc.api.results.objects import PropertyRow
+
+_Thing = TypeVar("_Thing", Group, Resource)
+
+
+def without_instances(items: Iterable[_Thing]) -> list[_Thing]:
+    """Return the groups or resources that administrators created, without the instances derived from them."""
+    return [item for item in items if item.instance_of is None]
+
+
+def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Network]) -> list[PropertyRow]:
+    """Return one row for each common property of these objects."""
+    return [
+        {**dto.property_of(definition, value), "object": one.name}
+        for one in objects
+        for definition, value in common_values(one)
+    ]
+
+
+def private_rows(config: Config, holder: Holder, owner: str = "") -> list[PropertyRow]:
+    """Return one row for each private property, with secrets masked. ``owner`` is the object's name in the listing."""
+    rows: list[PropertyRow] = []
+    for name, shown in shown_private(config, holder).items():
+        stored = holder.private[name]
+        kind = "D" if isinstance(stored, int) else "S" if isinstance(stored, str) else "M"
+        rows.append({"name": name, "kind": kind, "read_only": False, "value": dto.value_of(shown), "object": owner})
+    return rows
+
+
+def private_changes_of(
+    owner: Config | Node | Group | Network, assigned: list[Assigned], reset: list[str]
+) -> dict[str, Any]:
+    """Convert assignments to private property changes. Raises Refused."""
+    marked = [] if isinstance(owner, Network) else [each.casefold() for each in owner.secret_properties]
+    label = f"{kind_of(owner)} {owner.name!r}"
+    of_cluster = isinstance(owner, Config)
+    return raise_if_refused(private_changes(label, owner.private, None, assigned, reset, marked, of_cluster=of_cluster))
+
+
+def common_changes_of(
+    owner: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
+    assigned: list[Assigned],
+    reset: list[str],
+) -> dict[str, Any]:
+    """Convert assignments to common property changes. Raises Refused."""
+    return raise_if_refused(common_changes(owner, assigned, reset))
+
+
+def raise_if_refused(changes: dict[str, Any] | Report) -> dict[str, Any]:
+    """Return the changes, or raise Refused if a report was given instead."""
+    if isinstance(changes, Report):
+        raise Refused(changes)
+    return changes

@@ -1,0 +1,1 @@
+"""Applies the updates of certificates and API tokens."""

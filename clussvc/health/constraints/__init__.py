@@ -1,0 +1,1 @@
+"""Problems and reports about group dependencies and capacity."""

@@ -1,0 +1,1 @@
+"""Commands for the configuration as a whole, access and operations."""

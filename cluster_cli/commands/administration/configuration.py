@@ -1,0 +1,312 @@
+"""``cluster config``: the whole configuration as a file, and rollback."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
+from clussvc.api.requests import Change, Start
+from cluster_cli import commands, history_time, impact, render
+from cluster_cli.commands import common, properties
+from cluster_cli.commands.declaration import argument, change, flag, option, query
+from cluster_cli.commands.kinds import (
+    FILE,
+    GROUP,
+    NODE,
+    TIME,
+    Word,
+)
+from cluster_cli.render import Screen
+from cluster_cli.session import (
+    STATUS_CANCELLED,
+    CommandFailed,
+    Session,
+    UsageError,
+)
+
+NOTHING_CHANGED: Final = 259
+"""ERROR_NO_MORE_ITEMS; the exit code is 3."""
+GROUP_NOT_READY: Final = 5016
+CONTEXT_EVENTS: Final = 200
+"""How many events before and after a time are read to detect timestamps from a wrong clock."""
+
+_PRUNE: Final = flag("--prune", "Delete the objects that are not in the file.")
+_PASSPHRASE: Final = option(
+    "--passphrase-file", FILE, "The passphrase of an encrypted backup; - is standard input.", "source"
+)
+
+properties.declare("config", "cluster")
+
+
+@query("config export")
+@argument("file", FILE, required=False)
+@flag("--no-defaults", "Omit the values that equal their defaults.")
+def export(session: Session, file: str | None, no_defaults: bool) -> Screen:
+    """Write the configuration as YAML, without secrets."""
+    from cluster_cli import documents
+
+    if no_defaults:
+        session.require_level_2_release()
+    # Programs and the cluster.exe syntax get the stored names of resource types.
+    aliases = session.linux and session.has_impact and not (session.json and file in (None, "", "-"))
+    document = session.call(api.configuration.export(defaults=not no_defaults, aliases=aliases))
+    return _write(file, "The configuration", document, documents.to_yaml(document), session)
+
+
+@query("config schema")
+@argument("file", FILE, required=False)
+def schema(session: Session, file: str | None) -> Screen:
+    """Write the JSON Schema of the configuration, for editors."""
+    described = session.call(api.configuration.schema())
+    return _write(file, "The schema", described, json.dumps(described, indent=2) + "\n", session)
+
+
+def _write(name: str | None, what: str, document: Any, text: str, session: Session) -> Screen:
+    """Write an export to a file, or show it."""
+    from cluster_cli import documents
+
+    if not name or name == "-":
+        return Screen(text=text.rstrip("\n"), data=document)
+    if documents.is_backup(name):
+        risk = f"{name} is a backup, which an export cannot replace: it has no keys or secrets."
+        if session.on_risk == "refuse":
+            raise CommandFailed(80, f"{risk} Choose another name, or delete the file first.", "file-exists")
+        session.accept_risks([risk])
+    documents.write(name, text)
+    return Screen(text=f"{what} was written to {name}.", data={"file": name})
+
+
+@change("config apply")
+@argument("file", FILE)
+@_PRUNE
+def apply(session: Session, file: str, prune: bool) -> Screen:
+    """Make the configuration match an exported file.
+
+    The FILE - is standard input. --dry-run shows the difference.
+    """
+    from cluster_cli import documents
+
+    document = documents.read(file)
+    session.busy("Applying the configuration...")
+    return apply_document(session, document, prune)
+
+
+@change("config import-from")  # "cluster config import" already addresses a cluster called config.
+@argument("file", FILE, many=True)
+@option("--node", NODE, "For a keepalived.conf: the node of each file, separated by commas.", many=True)
+@option("--group", GROUP, "For smb.conf and exports: the new or existing group; by default FILES.")
+@option("--address", Word("address/prefix"), "For smb.conf and exports: the address of a new group.")
+@option("--disk", Word("device"), "For smb.conf and exports: the shared disk of a new group.")
+@option("--mount", Word("directory"), "Where that disk is mounted; by default /srv/GROUP.")
+def import_from(session: Session, file: Sequence[str], node: Sequence[str], **options: str | None) -> Screen:
+    """Import a configuration of Pacemaker, keepalived, Samba or NFS.
+
+    Groups are created offline, and fence devices disabled. The FILE - is standard input. --dry-run shows the
+    translation, and an incomplete one needs --force.
+    """
+    return commands.importing.run(session, file, {**options, "node": ",".join(node)}, confirmed=True)
+
+
+@change("config adopt")
+@argument("groups", GROUP, required=False, many=True)
+def adopt(session: Session, groups: Sequence[str]) -> Screen:
+    """Take over running services without restarting them.
+
+    The offline GROUPS, by default all, come online on the nodes where their services run. This needs maintenance mode.
+    """
+    from cluster_cli.commands.services import adoption
+
+    session.busy("Probing the nodes...")
+    return adoption.adopt(session, groups)
+
+
+@query("config backup")
+@argument("file", FILE)
+@_PASSPHRASE
+def backup(session: Session, file: str, source: str | None) -> Screen:
+    """Write the configuration with all secrets and keys to a file.
+
+    With --passphrase-file, the file is encrypted in the age format.
+    """
+    return commands.backups.write(session, file, source)
+
+
+@change("config restore")
+@argument("file", FILE)
+@_PRUNE
+@_PASSPHRASE
+def restore(session: Session, file: str, prune: bool, source: str | None) -> Screen:
+    """Restore a backup into the running cluster."""
+    document = commands.backups.document_of(session, Path(file).expanduser(), commands.backups.passphrase_in(source))
+    session.busy("Restoring the backup...")
+    return apply_document(session, document, prune)
+
+
+@change("config recover", local=True)
+@argument("file", FILE)
+@_PASSPHRASE
+def recover(session: Session, file: str, source: str | None) -> Screen:
+    """Recreate the cluster from a backup on this empty machine."""
+    return commands.backups.recover(session, file, source)
+
+
+def names_file(text: str) -> bool:
+    """Return whether a text names a backup, and not an event or a time."""
+    return not text.isdecimal() and ("/" in text or text.endswith((".zip", ".age")) or Path(text).is_file())
+
+
+@change("config rollback")
+@argument("when", Word("event|time"))
+def rollback(session: Session, when: str) -> Screen:
+    """Undo all changes since an event or a time.
+
+    WHEN is a number from the first column of 'cluster events list', a time in UTC such as '2026-12-31 23:59', or an
+    age such as 2h.
+    """
+    if names_file(when):
+        raise UsageError(f"{when!r} is a file; restore a backup with 'cluster config restore'.")
+    cursor = int(when) if when.isdecimal() else _cursor_at(session, common.converted("WHEN", TIME, when), when)
+    if when.isdecimal() and not _is_event(session, cursor):
+        if session.on_risk != "warn":
+            message = (
+                f"This node has no event {when}, so nothing was changed. Use the number in the column EVENT of "
+                "'cluster events list', not the ID. An age needs a unit, as in 30min."
+            )
+            raise CommandFailed(5023, message, "cannot-undo")
+        session.print_warning(
+            f"Warning: This node has no event {cursor}. The target is the configuration before all events with a "
+            "higher number. An event's ID, such as 1135, is not its number."
+        )
+    return apply_document(session, {}, False, cursor)
+
+
+def _is_event(session: Session, cursor: int) -> bool:
+    """Return whether the answering node's history has an event with exactly this number."""
+    if not 0 < cursor < 10**18:
+        return False
+    found = session.call(api.event_stream.poll(cursor - 1, 1, 0))["events"]
+    return bool(found) and found[0]["cursor"] == cursor
+
+
+def _cursor_at(session: Session, at_ms: int, text: str) -> int:
+    """Return the cursor of the last event up to ``at_ms``. Refuses if a wrong clock makes a change's time ambiguous."""
+    from clussvc.model.records import Selection
+
+    early = session.call(api.event_stream.newest(CONTEXT_EVENTS, only=Selection(until_ms=at_ms)))["events"]
+    events = early[:1]
+    while events and (len(events) <= CONTEXT_EVENTS or events[-CONTEXT_EVENTS]["cursor"] <= early[-1]["cursor"]):
+        page, _ = session.client.events(events[-1]["cursor"], limit=POLL_EVENTS_MAX)
+        if not page:
+            break
+        events += page
+    event, doubtful = history_time.locate(events, at_ms)
+    if changes := [each for each in doubtful if each.get("changes")]:
+        listed = "".join(f"\n  {each['cursor']}  {render.event_line(each)}" for each in changes[:10])
+        before = f" (the last one before them is {event['cursor']})" if event else ""
+        raise CommandFailed(
+            87,
+            f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that "
+            f"time:{listed}\nNothing was changed. Name the event to restore: "
+            f"cluster config rollback EVENT{before}.",
+            "time-ambiguous",
+        )
+    if event is None:
+        raise CommandFailed(87, f"This node's event history does not reach back to {text}.", "bad-argument")
+    if event["cursor"] != early[-1]["cursor"]:
+        session.note(
+            f"Some events have timestamps from a wrong clock. By their order, {text} is at event {event['cursor']}."
+        )
+    return int(event["cursor"])
+
+
+@change("config undo")
+@argument("event", Word("event"))
+def undo(session: Session, event: str) -> Screen:
+    """Undo the one change that an event records.
+
+    EVENT is a number from the first column of 'cluster events list', or 'last' for your own last command.
+    """
+    last = event.casefold() == "last"
+    if not last and not (event.isdecimal() and len(event) <= 18 and (int(event) or not session.linux)):
+        raise UsageError(f"{event!r} is not an event; give a number from 'cluster events list', or 'last'.")
+    if not session.has_impact:
+        message = "The answering node runs an earlier release, which can only roll back: 'cluster config rollback'."
+        raise CommandFailed(50, message, "not-supported")
+    cursor = session.call(api.configuration.last_change(), fresh=True) if last else int(event)
+    found = session.call(api.configuration.compare_undo(cursor))
+    if found["changed"]:
+        session.progress("\n".join([f"Undoing event {cursor}:", *(f"  {each}" for each in found["undone"]), ""]))
+    digest = found["digest"]
+    requests = api.configuration.undo(cursor, digest), api.configuration.undo_in_steps(cursor, digest)
+    return _make_changes(session, found, *requests, undoes=True)
+
+
+def apply_document(session: Session, document: Any, prune: bool, cursor: int | None = None) -> Screen:
+    """Make the configuration match a document, or what it was at an event."""
+    found = session.call(api.configuration.compare(document, prune, cursor))
+    arguments = document, found["digest"], prune, cursor
+    requests = api.configuration.apply(*arguments), api.configuration.apply_in_steps(*arguments)
+    return _make_changes(session, found, *requests)
+
+
+def _make_changes(
+    session: Session, found: Mapping[str, Any], at_once: Change, in_steps: Start, *, undoes: bool = False
+) -> Screen:
+    """Show the difference and apply it: in one log entry if it fits into one, and otherwise as an operation."""
+    from cluster_cli.commands import preview
+
+    data = {"changed": found["changed"], "values": found["values"]}
+    for note in found["notes"]:
+        session.note(note)
+    data |= {"notes": found["notes"]} if found["notes"] else {}
+    if not found["changed"]:
+        return Screen(text="Nothing needs to be changed.", data=data, status=NOTHING_CHANGED)
+    text = "\n".join(preview.difference(session, found["values"]))
+    if session.whatif:
+        return preview.screen(session, found)
+    data |= {"impact": found["impact"]} if "impact" in found else {}
+    risks = impact.risks(found["impact"]) if "impact" in found else []
+    # A script needs no confirmation for a harmless undo, just as it needed none for the change itself.
+    harmless = undoes and not risks and not found["impact"]["deletes"]
+    confirmed = session.confirmed or session.on_risk != "warn" or (harmless and not impact.at_terminal())
+    if confirmed:
+        session.accept_risks(risks)
+    if not confirmed:
+        # One question covers the difference and its impact.
+        shown = preview.paragraphs([text], impact.sections(found["impact"]) if "impact" in found else [])
+        session.progress(f"{render.printable(shown)}\n")
+        if session.json or not (impact.at_terminal() and impact.ask("Make this change?")):
+            message = " ".join([*(risks if session.json else ()), "Nothing was changed. Add /yes to make this change."])
+            raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
+        text = ""
+    if found["steps"] > 1 or not _make_at_once(session, at_once):
+        _make_in_steps(session, in_steps)
+    done = "The change was made."
+    return Screen(text=f"{text}\n\n{done}" if text else done, data=data)
+
+
+def _make_at_once(session: Session, change: Change) -> bool:
+    """Make the change. Return False if it has to wait for a group, such as one whose instances are stopping."""
+    try:
+        session.change(change)
+    except CommandRefused as refused:
+        if refused.report.status != GROUP_NOT_READY:
+            raise
+        return False
+    return True
+
+
+def _make_in_steps(session: Session, start: Start) -> None:
+    from clussvc.admin.operations.client import fits_into_log
+
+    is_too_large = session.level >= 3 and not fits_into_log(start)
+    if is_too_large:
+        session.print_warning(
+            "Note: The document is too large for an operation, so this command makes the steps itself. If it is "
+            "interrupted, repeat it."
+        )
+    commands.operation.complete(session, start, in_client=is_too_large)

@@ -1,0 +1,1 @@
+"""Commands that show the state, and find or provoke faults."""

@@ -1,0 +1,243 @@
+"""``cluster log``: the service logs of all nodes merged by time, as files, or in a support bundle.
+
+This log collection is the counterpart of ``crm_report``. The command also turns debug logging on and off.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+import zipfile
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.admin.client import CommandRefused
+from clussvc.api.support.arguments import assigned
+from clussvc.api.support.owners import Owner
+from clussvc.model.security.redaction import without_secrets
+from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
+from clussvc.model.service_log.lines import LogLine, parse_log_lines
+from clussvc.model.service_log.tracing import COMPONENTS
+from cluster_cli import render
+from cluster_cli.commands import common
+from cluster_cli.commands.declaration import argument, change, flag, option, query, together
+from cluster_cli.commands.diagnosis import validate
+from cluster_cli.commands.kinds import (
+    FILE,
+    NODE,
+    SECONDS,
+    Amount,
+    Choice,
+    Word,
+)
+from cluster_cli.lists import split_list
+from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed, Session, UsageError
+
+SHOWN_MINUTES: Final = 10
+SIZE_MB_MAX: Final = 1_024
+PARTS_MAX: Final = 10_000
+PART_LINES: Final = 500
+LEVELS: Final = {"debug": "DBG", "info": "INFO", "warning": "WARN"}
+_LISTS_OF_NAMES: Final = (SECRET_PROPERTIES, "SecretsLeftOut")
+
+Logs = Mapping[str, list[LogLine]]
+
+
+LEVEL_NUMBERS: Final = {"error": 1, "warning": 2, "info": 3, "debug": 5}
+SIZE: Final = Amount("size", "MiB", maximum=SIZE_MB_MAX)
+
+_AGE: Final = option("--since", SECONDS, "Only this far back.", "age_s")
+_SELECTION: Final = together(
+    _AGE,
+    option("--node", NODE, "Only this node's log."),
+    flag("--local-time", "Use this machine's time zone instead of UTC."),
+)
+
+
+@query("log show")
+@argument("name", Word("object"), required=False)
+@_SELECTION
+def show(session: Session, name: str | None, age_s: int | None, node: str | None, local_time: bool) -> Screen:
+    """Show the last ten minutes of all service logs, merged by time.
+
+    With the NAME of a group or resource, only the lines about it are shown.
+    """
+    lines = _merged(_logs(session, node, 60 * SHOWN_MINUTES if age_s is None else age_s))
+    if name:
+        keys = _keys_of(session, name)
+        lines = [line for line in lines if not keys.isdisjoint(map(str, line.fields.values()))]
+    if not lines:
+        session.note("The service logs have no such lines in that time.")
+    data = [{**e.fields, "at_ms": e.at_ms, "logged_by": e.node, "level": e.level, "event": e.event} for e in lines]
+    return Screen(text=_format_log(lines, local=local_time).rstrip(), data=data)
+
+
+def _keys_of(session: Session, name: str) -> set[str]:
+    """Return the names and ids of a resource, or of a group and its resources, with those of their instances."""
+    rows: list[Mapping[str, Any]] = [*session.call(api.group.status()), *session.call(api.resource.status())]
+    named = [row for row in rows if name.casefold() in (row["name"].casefold(), row.get("group", "").casefold())]
+    if not named:
+        raise CommandFailed(5007, f"There is no group or resource {name!r}.", "resource-not-found")
+    return {one[key] for row in named for one in (row, *row["instances"]) for key in ("name", "id")}
+
+
+@query("log export")
+@argument("directory", FILE)
+@_SELECTION
+def export(session: Session, directory: str, age_s: int | None, node: str | None, local_time: bool) -> Screen:
+    """Write one file for each node, and a merged one."""
+    from cluster_cli import documents
+
+    session.busy("Collecting the logs...")
+    files, path = _files(session, _logs(session, node, age_s), local_time), Path(directory)
+    with _writing():
+        path.mkdir(parents=True, exist_ok=True)
+    for name, content in files.items():
+        documents.write(str(path / name), content)
+    return Screen(text=f"Written to {path.resolve()}: {', '.join(files)}", data={"files": list(files)})
+
+
+@query("log bundle")
+@argument("file", FILE, required=False)
+@_SELECTION
+def bundle(
+    session: Session, file: str | None, age_s: int | None = None, node: str | None = None, local_time: bool = False
+) -> Screen:
+    """Write a support bundle, without secrets."""
+    session.busy("Collecting logs, events and findings...")
+    files = _files(session, _logs(session, node, age_s), local_time)
+    with _writing():
+        return _archive(session, Path(file or "cluster-support.zip"), files)
+
+
+@contextlib.contextmanager
+def _writing() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise CommandFailed(5, f"{error.filename} cannot be written: {error.strerror}.", "no-file") from error
+
+
+def _logs(session: Session, node: str | None, age_s: int | None) -> Logs:
+    since_ms = time.time_ns() // 1_000_000 - 1_000 * age_s if age_s else 0
+    return {row["name"]: _fetch(session, row["name"], since_ms) for row in session.call(api.node.status(node))}
+
+
+def _merged(logs: Logs) -> list[LogLine]:
+    return sorted((line for log in logs.values() for line in log), key=lambda line: line.at_ms)
+
+
+def _files(session: Session, logs: Logs, local: bool) -> dict[str, str]:
+    files = {f"{node.replace('/', '_')}_cluster.log": _format_log(log, local=local) for node, log in logs.items()}
+    return files | {"cluster.log": _format_log(_merged(logs), local=local), "cluster.obj": _objects(session)}
+
+
+def _fetch(session: Session, node: str, since_ms: int) -> list[LogLine]:
+    texts: list[str] = []
+    for _ in range(PARTS_MAX):
+        reply = session.call(api.insight.log(node, since_ms, 2**53, len(texts)))
+        texts += reply.get("lines", ())
+        if not reply.get("more"):
+            break
+    if "silent" in reply:
+        session.note(f"The log of {node} is missing: {reply['silent']}.")
+        return []
+    if abs(reply["ahead_ms"]) > 100:
+        session.note(f"The times of {node} were corrected by {-reply['ahead_ms'] / 1000:+.1f} s.")
+    return list(parse_log_lines(node, {**reply, "lines": texts}))
+
+
+def _format_log(lines: Iterable[LogLine], *, local: bool) -> str:
+    def written(line: LogLine) -> str:
+        at = datetime.fromtimestamp(line.at_ms / 1000, UTC).astimezone(None if local else UTC)
+        reply = line.fields.get("message") if "cursor" in line.fields else line.rest
+        head = f"{at.isoformat(' ', 'milliseconds')} {line.node} {LEVELS.get(line.level, 'ERR'):<4} [{line.event}]"
+        return render.printable(f"{head} {reply}".replace("\n", "\\n")) + "\n"
+
+    return "".join(map(written, lines))
+
+
+def _objects(session: Session) -> str:
+    """List the id and the name of every node, group and resource."""
+    objects = (
+        (kind, each) for kind in ("Node", "Group", "Resource") for each in session.call(Owner(kind.lower()).status())
+    )
+    return "".join(f"{kind} {each['id']} {each['name']}\n" for kind, each in objects)
+
+
+def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
+    found = [*session.call(api.insight.diagnose()), *session.call(api.insight.validate())]
+    events = session.call(api.event_stream.newest(1_000))["events"]
+    states = {
+        kind: session.call(Owner(kind.lower()).status())
+        for kind in ("Cluster", "Node", "Group", "Resource", "NetInterface")
+    }
+    redact = _redaction(session)
+    clean = [{**each, "text": redact(each["text"])} for each in found]
+    files["report.html"] = validate.report_page(session, "Report", clean)
+    for name, content in {
+        "configuration.json": render.as_json(_masked(session.call(api.configuration.export()))),
+        "states.json": render.as_json({**states, "statistics": session.call(api.cluster.statistics())}),
+        "events.txt": "\n".join(map(render.event_line, events)),
+    }.items():
+        lines = content.splitlines(keepends=True)
+        parts = ("".join(lines[at : at + PART_LINES]) for at in range(0, len(lines), PART_LINES))
+        files[name] = "".join(map(redact, parts))
+    with zipfile.ZipFile(path, "x", zipfile.ZIP_DEFLATED) as archive:
+        for name, content in files.items():
+            archive.writestr(name, content)
+    reply = f"{path} was written, without keys or anything that looks like a password. It contains names and addresses."
+    return Screen(text=reply, data={"file": str(path), "files": list(files)})
+
+
+def _redaction(session: Session) -> Callable[[str], str]:
+    """Return a function that redacts text for the support bundle a second time, after the service's own redaction.
+
+    Only an administrator may have the service search a text for the stored secrets, because the result would confirm a
+    guess. Other roles get redaction by pattern. The output of earlier releases depends on this second pass.
+    """
+    try:
+        session.call(api.insight.without_secrets(""))
+    except CommandRefused as refused:
+        if refused.report.code != "access-denied" or session.call(api.cluster.version())["level_max"] < 2:
+            raise
+        return without_secrets
+    return lambda text: str(session.call(api.insight.without_secrets(text)))
+
+
+def _masked(document: Mapping[str, Any]) -> dict[str, Any]:
+    return {
+        name: _masked(value)
+        if isinstance(value, dict)
+        else MASK
+        if name not in _LISTS_OF_NAMES and looks_secret(name, value)
+        else value
+        for name, value in document.items()
+    }
+
+
+@change("log set")
+@option("--level", Choice(*LEVEL_NUMBERS), "The least severity that is logged.")
+@option("--size", SIZE, "The size of each of a node's two log files.")
+@option("--trace", Word("component"), "Trace this component of the service, or 'off'. Can be repeated.", many=True)
+def set_(session: Session, level: str | None, size: int | None, trace: Sequence[str]) -> Screen:
+    """Change the log settings of all nodes."""
+    if not (level or size or trace):
+        raise UsageError("Give --level, --size or --trace.")
+    traced = [name for text in trace for name in split_list(text.casefold()) if name not in ("", "off")]
+    if unknown := set(traced) - COMPONENTS.keys():
+        raise CommandFailed(
+            87, f"{min(unknown)!r} cannot be traced; use one of: {', '.join(COMPONENTS)}, off.", "bad-argument"
+        )
+    values = {
+        "Level": LEVEL_NUMBERS.get(level or "", level),
+        "Size": size,
+        "Trace": trace and (",".join(traced) or "off"),
+    }
+    given = [assigned(f"ClusterLog{name}", value) for name, value in values.items() if value]
+    session.change(api.cluster.set_private(given, []))
+    return common.done("The log settings were changed on all nodes.")

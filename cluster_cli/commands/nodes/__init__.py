@@ -1,0 +1,1 @@
+"""Commands for the cluster, its nodes and what connects them."""

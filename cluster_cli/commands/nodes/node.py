@@ -1,0 +1,396 @@
+"""``cluster node``: list, pause, drain, start, stop, fence and evict nodes."""
+
+from __future__ import annotations
+
+import os
+import socket
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.api.requests import Change
+from clussvc.model.errors import ClusterError
+from clussvc.operations import waits
+from cluster_cli import commands, render
+from cluster_cli.commands import common, properties
+from cluster_cli.commands.declaration import argument, change, flag, option, query
+from cluster_cli.commands.kinds import (
+    NODE,
+    SECONDS,
+    TEXT,
+    Word,
+)
+from cluster_cli.commands.services import moving
+from cluster_cli.output import tables
+from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
+
+DRAIN_S = 20.0
+PROBLEMS_MAX = 10
+ATTRIBUTE_WIDTHS = {"node": 15, "lifetime": 10, "name": 30, "value": 20}
+START_COMMAND = "clussvc run"
+WAIT_FOR_MONITORS_S = 10.0
+"""How long a clean-up waits by default for resource monitors to exit."""
+WAIT_S_MAX = 86_400.0
+
+
+_NAME: Final = argument("node", NODE)
+_TRANSIENT: Final = flag("--transient", "The attribute lasts only until the node goes down.")
+
+
+@query("node list")
+@common.LIST_PARAMETERS
+def list_(session: Session, pattern: str | None) -> Screen:
+    """List nodes."""
+    return common.matching(session, "node", status(session, None).data, pattern)
+
+
+@query("node show")
+@_NAME
+def show(session: Session, node: str) -> Screen:
+    """Show a node with its interfaces and groups."""
+    (row,) = status(session, node).data
+    interfaces = commands.network.interfaces(session, node).data
+    groups = session.call(api.group.status(None, node))
+    capacity = session.call(api.node.capacity(node)) if session.has_impact else []
+    facts = [
+        ("Node", row["name"]),
+        ("State", row["state"]),
+        ("Down because", row["down_because"] if row["state"] == "Down" else ""),
+        ("Addresses", row["addresses"]),
+        ("Site", row.get("site", "")),
+        ("Has a vote", "yes" if row["voter"] else "no" if row.get("weight", 1) else "no (NodeWeight is 0)"),
+    ]
+    sections = (("netinterface", interfaces), ("capacity", capacity), ("group", groups))
+    parts = [tables.of(session, kind, rows) for kind, rows in sections if rows]
+    text = "\n\n".join(["\n".join(tables.facts(facts, session.paint)), *parts])
+    return Screen(text=text, data={**row, "interfaces": interfaces, "capacity": capacity, "groups": groups})
+
+
+def status(session: Session, name: str | None) -> Screen:
+    """Show the status table."""
+    screen = _table(session, name)
+    for node in screen.data:
+        for shortcoming in node.get("shortcomings", ()):
+            session.note(f"On node {node['name']} {shortcoming}.")
+        for note in (*node.get("notes", ()), *node.get("quorum_warnings", ())):
+            session.note(f"{note}.")
+    for site in dict.fromkeys(filter(None, (node.get("site", "").casefold() for node in screen.data))):
+        # Scripts read the table, so it gets no further column.
+        nodes = [node for node in screen.data if node["site"].casefold() == site]
+        session.note(f"Site {nodes[0]['site']}: {', '.join(node['name'] for node in nodes)}.")
+    subject = f"node '{screen.data[0]['name']}'" if name else "all available nodes"
+    return tables.screen(session, "node", screen.data, f"Listing status for {subject}:")
+
+
+def name_or_local(session: Session, name: str | None) -> str:
+    """Return the given node name, or else that of the answering node."""
+    return name or str(session.call(api.node.local())["name"])
+
+
+def _table(session: Session, name: str | None) -> Screen:
+    return tables.screen(session, "node", session.call(api.node.status(name)))
+
+
+@change("node add", local=True)
+@argument("name", TEXT, many=True)
+@flag("--ssh", "Validate these machines and make them nodes, as root over ssh.")
+@option("--valid-for", SECONDS, "How long the tokens are valid; 1h by default.")
+def add(session: Session, name: Sequence[str], ssh: bool, valid_for: int | None) -> Screen:
+    """Print the command with which each new machine joins."""
+    if ssh and valid_for:
+        raise UsageError("--valid-for cannot be combined with --ssh.")
+    return commands.setup.add_over_ssh(session, name) if ssh else commands.setup.join_tokens(session, name, valid_for)
+
+
+@change("node evict")
+@_NAME
+def evict(session: Session, node: str | None) -> Screen:
+    """Remove a stopped node from the cluster."""
+    name = name_or_local(session, node)
+    session.progress(f"Evicting node '{name}'...")
+    session.change(api.node.evict(name))
+    return common.done(f"Node '{name}' will leave the cluster as soon as the nodes that are up agree.")
+
+
+@change("node pause")
+@_NAME
+def pause(session: Session, node: str | None) -> Screen:
+    """Assign no more groups to a node. It keeps those it has."""
+    name = name_or_local(session, node)
+    session.progress(f"Pausing node '{name}'...\n")
+    session.change(api.node.pause(name))
+    return _table(session, name)
+
+
+@change("node drain")
+@_NAME
+def drain(session: Session, node: str | None) -> Screen:
+    """Pause a node and move its groups to other nodes.
+
+    Without --wait or --timeout, it returns while the groups are still moving.
+    """
+    name = name_or_local(session, node)
+    session.progress(f"Pausing node '{name}' and moving its groups to other nodes...\n")
+    plan = moving.drain_plan(session, name)
+    # A preview has the same sentences among its warnings.
+    for one in () if session.whatif and session.has_impact else plan["stay"]:
+        session.note(f"Group '{one['group']}' stays: {one['because']}.")
+    for sentence in () if session.whatif else plan["unchecked"]:
+        session.note(sentence)
+    if plan["avoid"]:
+        session.change(api.node.drain_avoiding(name, plan["avoid"]))
+    else:
+        session.change(api.node.drain(name))
+    outcome = _drain_outcome(session, name, plan, session.timeout_s) if session.waits else (WaitState.DONE, "")
+    screen = common.with_outcome(*outcome, _table(session, name))
+    if not session.linux or session.json or not plan["moves"]:
+        return screen
+    if not session.waits or session.timeout_s == 0:
+        session.advise("The drain continues in the background. Repeat the command with --wait to wait for it.")
+        return screen
+    return replace(
+        screen, text=f"{screen.text}\n\n{tables.of(session, 'group', waits.rows_of(session.cluster, plan['moves']))}"
+    )
+
+
+def _drain_outcome(
+    session: Session, name: str, plan: Mapping[str, Any], limit_s: float | None
+) -> tuple[WaitState, str]:
+    """Wait until the groups have left the node and are online on other nodes."""
+    began_s = time.monotonic()
+    progress, reason = common.wait_for_outcome(session, "node drain", name, limit_s)
+    if progress is WaitState.DONE and plan["moves"]:
+        left_s = None if limit_s is None else max(0.0, began_s + limit_s - time.monotonic())
+        progress, reason = moving.wait_until_online(session, plan["moves"], left_s)
+    if progress is not WaitState.DONE:
+        return progress, reason
+    source = common.single(session.call(api.node.status(name)))["name"]
+    rows = waits.rows_of(session.cluster, plan["moves"]) if plan["moves"] else []
+    problems = [
+        *(
+            f"Group '{one['group']}' is still on {source}, because no other node is ready for it."
+            for one in plan["stay"]
+            if one.get("not_ready")
+        ),
+        *filter(None, (moving.misplaced(row, source=source) for row in rows)),
+    ]
+    return (WaitState.FAILED, "\n".join(problems[:PROBLEMS_MAX])) if problems else (progress, reason)
+
+
+@change("node resume")
+@_NAME
+def resume(session: Session, node: str | None) -> Screen:
+    """End a pause or drain. The drained groups return."""
+    name = name_or_local(session, node)
+    session.progress(f"Resuming node '{name}'...\n")
+    if session.level < 3 and session.call(api.node.status(name))[0].get("drained"):
+        # At those levels, a group that is still leaving would not come back.
+        common.wait_for_outcome(session, "node drain", name, session.limit_s(DRAIN_S))
+    session.change(api.node.resume(name))
+    return _table(session, name)
+
+
+@change("node stop")
+@_NAME
+def stop(session: Session, node: str | None) -> Screen:
+    """Move a node's groups away and stop its cluster service.
+
+    If the cluster would lose quorum, this needs --force.
+    """
+    local = name_or_local(session, None)
+    name = node or local
+    session.progress(f"Stopping the cluster service on node '{name}'...\n")
+    if session.has_impact and (avoid := moving.drain_plan(session, name)["avoid"]):
+        session.change(api.node.stop_avoiding(name, avoid))
+    else:
+        session.change(api.node.stop(name))
+    if not session.waits:
+        return common.done(f"Node '{name}' is moving its groups away and will then stop its cluster service.")
+    mine = name.casefold() == local.casefold()
+
+    try:
+        progress, reason = common.wait_for_outcome(session, "node stop", name, session.limit_s())
+    except ClusterError as problem:
+        if not mine or problem.code not in ("connection-lost", "service-not-running", "cannot-connect"):
+            raise
+        progress, reason = WaitState.DONE, ""  # The service that we were connected to is the one that stopped.
+    outcome = "has stopped" if progress is WaitState.DONE else "is stopping"
+    return common.with_outcome(progress, reason, common.done(f"The cluster service on node '{name}' {outcome}."))
+
+
+@change("node restart")
+@_NAME
+def restart(session: Session, node: str | None) -> Screen:
+    """Restart the cluster service while its resources keep running."""
+    name = name_or_local(session, node)
+    done = f"The cluster service on node '{name}' has restarted; its resources kept running."
+    return commands.operation.perform(session, api.node.restart_service(name), lambda _: common.done(done))
+
+
+@change("node start", local=True)
+@_NAME
+def start(session: Session, node: str | None) -> Screen:
+    """Start the cluster service. Run this on that machine."""
+    name = node
+    here = {socket.gethostname().casefold(), socket.gethostname().split(".")[0].casefold()}
+    try:
+        running = str(session.call(api.node.local())["name"])
+    except ClusterError as problem:
+        if problem.code != "service-not-running":
+            raise
+        running = ""
+    if running and (name is None or name.casefold() == running.casefold()):
+        raise CommandFailed(5061, f"The cluster service on node '{running}' is already running.", "node-already-up")
+    if running or (name is not None and name.casefold() not in here):
+        raise CommandFailed(
+            5050,
+            f"The cluster service of node '{name}' can only be started on that machine:"
+            f" run 'systemctl start clussvc' or '{START_COMMAND}' there.",
+            "start-elsewhere",
+        )
+    start_local_service(session)
+    if not session.waits:
+        return common.done("The cluster service was started.")
+
+    def poll() -> tuple[WaitState, str]:
+        try:
+            local = session.call(api.node.local())
+        except ClusterError as problem:
+            if problem.code not in ("connection-lost", "service-not-running"):
+                raise
+            return WaitState.PENDING, "The cluster service does not answer yet."
+        up = local["state"] in ("Up", "Paused")
+        return (WaitState.DONE if up else WaitState.PENDING), f"Node '{local['name']}' is {local['state']}."
+
+    progress, reason = common.poll_for_outcome(session, poll, session.limit_s())
+    return common.with_outcome(progress, reason, _table(session, None))
+
+
+def start_local_service(session: Session) -> None:
+    """Start the service on this machine with systemd."""
+    if not os.path.isdir("/run/systemd/system"):
+        message = f"This machine does not run systemd; start the service with '{START_COMMAND}'."
+        raise CommandFailed(1058, message, "no-service-manager")
+    session.progress("Starting the cluster service on this machine...")
+    result = subprocess.run(["systemctl", "start", "clussvc"], check=False, capture_output=True, text=True, timeout=120)
+    if result.returncode:
+        raise CommandFailed(1058, f"systemctl could not start clussvc: {result.stderr.strip()}", "start-failed")
+
+
+@change("node force-cleanup", local=True)
+@_NAME
+def force_cleanup(session: Session, node: str | None) -> Screen:
+    """Remove all cluster state from this machine, whose service must be stopped. Needs --force."""
+    if session.target is not None:
+        raise CommandFailed(
+            5050, "A node must be cleaned up locally: run the command on that machine.", "clean-elsewhere"
+        )
+    try:
+        running = str(session.call(api.node.local())["name"])
+    except ClusterError as problem:
+        if problem.code not in ("service-not-running", "connection-lost"):
+            raise
+        running = ""
+    if running:
+        raise CommandFailed(
+            5061,
+            f"The cluster service on node '{running}' is running, so nothing was removed. Stop it first: cluster node "
+            f"stop {running}. To remove a node from the cluster, use 'cluster node evict'.",
+            "node-already-up",
+        )
+    session.require_force("This machine's copy of the configuration and its keys would be deleted.")
+    limit_s = session.limit_s(WAIT_FOR_MONITORS_S)
+    args = [
+        "forcecleanup",
+        "--wait",
+        f"{WAIT_S_MAX if limit_s is None else limit_s:g}",
+        *(["--node", node] if node else []),
+    ]
+    lines = common.service_program(args, quiet=True)
+    return common.done("\n".join(lines), {"done": lines})
+
+
+properties.declare("node", "node", NODE)
+
+
+@query("node attributes")
+@_NAME
+def attributes(session: Session, node: str | None) -> Screen:
+    """List the attributes that administrators and OCF agents have set."""
+    session.require_level_2_release()
+    rows = session.call(api.node.attributes(node))
+    table = render.Table(
+        columns=tuple(render.Column(header=key.capitalize(), width=width) for key, width in ATTRIBUTE_WIDTHS.items())
+    )
+    lines = table.lines([[str(row.get(key)) for key in ATTRIBUTE_WIDTHS] for row in rows])
+    return Screen(text="\n".join(lines) if rows else "No attributes are set.", data=rows)
+
+
+@change("node set-attribute")
+@_NAME
+@argument("setting", Word("name=value"))
+@_TRANSIENT
+def set_attribute(session: Session, node: str, setting: str, transient: bool) -> Screen:
+    """Set a node attribute."""
+    name, equals, value = setting.partition("=")
+    if not equals:
+        raise CommandFailed(87, f"The attribute {name!r} has no value; write it as NAME=VALUE.", "bad-argument")
+    return _change_attribute(session, api.node.set_attributes(node, {name: value}, transient))
+
+
+@change("node delete-attribute")
+@_NAME
+@argument("name", TEXT)
+@_TRANSIENT
+def delete_attribute(session: Session, node: str, name: str, transient: bool) -> Screen:
+    """Delete a node attribute."""
+    return _change_attribute(session, api.node.set_attributes(node, {name: None}, transient))
+
+
+def _change_attribute(session: Session, request: Change) -> Screen:
+    session.require_level_2_release()
+    session.refuse_unconfirmed_risks()
+    session.change(request)
+    return attributes(session, request.argument("name"))
+
+
+@change("node fence")
+@_NAME
+def fence(session: Session, node: str) -> Screen:
+    """Power a machine off with its fence devices. Needs --force."""
+    session.require_force(f"Node '{node}' would be powered off at once, without moving its groups first.")
+    session.progress(f"Fencing node '{node}'...\n")
+    session.change(api.node.fence(node))
+    return _table(session, node)
+
+
+@change("node confirm-down")
+@_NAME
+def confirm_down(session: Session, node: str) -> Screen:
+    """Confirm that a machine is powered off. Needs --force.
+
+    Its groups then fail over at once.
+    """
+    session.require_force(f"If node '{node}' is still running, its groups would run twice and may corrupt their data.")
+    session.change(api.node.confirm_down(node))
+    return _table(session, node)
+
+
+@change("node clear-quarantine")
+@_NAME
+def clear_quarantine(session: Session, node: str) -> Screen:
+    """Readmit a node that was quarantined for failing too often."""
+    session.change(api.node.clear_quarantine(node))
+    return _table(session, node)
+
+
+@query("node explain")
+@_NAME
+@common.EXPLAIN_OPTIONS
+def explain(session: Session, node: str, **options: Any) -> Screen:
+    """Explain a node's state, and whether it can be shut down."""
+    return commands.insight.explain_object(session, "node", node, **options)

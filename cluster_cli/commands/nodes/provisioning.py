@@ -1,0 +1,158 @@
+"""Sets up machines as nodes over ssh."""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+from collections.abc import Sequence
+
+from clussvc import api
+from clussvc.admin.client import certificate_folder
+from clussvc.global_update.checks.names import check_name
+from clussvc.insight.candidates import SUBNET_SEPARATOR
+from clussvc.insight.findings import FAIL, PASS
+from cluster_cli import ssh
+from cluster_cli.commands.administration import access
+from cluster_cli.commands.diagnosis import validate
+from cluster_cli.commands.nodes import node
+from cluster_cli.render import Screen
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
+from cluster_cli.survey import Survey, survey
+
+UP_WITHIN_S = 120.0
+SUBNETS_WITHIN_S = 30.0
+
+
+def create(
+    session: Session,
+    name: str,
+    hosts: Sequence[str],
+    port: str | None,
+    profile: str | None,
+    quorum: str | None,
+    disk: Sequence[str],
+) -> Screen:
+    """Create a cluster of the machines, and save an administrator certificate for the current user.
+
+    ``disk`` has the options of ``clussvc create`` for a quorum disk.
+    """
+    if bad := check_name("cluster", name):
+        raise CommandFailed(bad.status, bad.message, bad.code)
+    directory = certificate_folder(name)
+    if (directory / "key.pem").exists():
+        message = (
+            f"A cluster named {name} was created before; {directory} holds your certificate for it. To add machines,"
+            f" run 'cluster node add HOST --ssh --cluster {name}'. If that cluster no longer exists,"
+            " delete the directory."
+        )
+        raise CommandFailed(87, message, "bad-argument")
+    found = _validated(session, hosts, port, profile, name)
+    (first, host), *others = found.hosts.items()
+    session.progress(
+        f"Creating {name} on {first}, with the networks {', '.join(found.networks)} and the profile {found.profile}..."
+    )
+    args = [f"--quorum={quorum or 'majority'}", f"--profile={found.profile}", *disk]
+    ssh.run(host, "clussvc", "create", f"--cluster={name}", *args, *found.node_arguments(first))
+    _start(host, f"run there: cluster node add --ssh {' '.join(each for _, each in others)}" if others else "")
+    output = ssh.run(
+        host,
+        "cluster",
+        "--output=json",
+        "admincert",
+        access.account(),
+        "/role:administrator",
+        "/folder:-",
+        "/wait",
+    )
+    access.save_certificate(json.JSONDecoder().raw_decode(output, output.index('{\n  "'))[0], None)
+    if len(others) == 1 and not quorum:
+        session.note(
+            f"Two nodes need a witness to tolerate the loss of one: cluster quorum set-witness PATH --cluster {name}"
+        )
+    return _join(session, found, dict(others))
+
+
+def add(session: Session, hosts: Sequence[str], port: str | None, profile: str | None) -> Screen:
+    """Add the machines to the cluster, with addresses on its existing networks in their order."""
+    # A new cluster learns its subnets a few seconds after its first node is up.
+    session.wait(lambda: WaitState.DONE if _subnets(session) else WaitState.PENDING, SUBNETS_WITHIN_S)
+    if not (subnets := _subnets(session)):
+        raise CommandFailed(
+            87, "The cluster's subnets are not known; add the machines with 'cluster join'.", "bad-argument"
+        )
+    found = _validated(session, hosts, port, profile, session.call(api.cluster.version())["cluster"], subnets)
+    if len(found.networks) != len(subnets):
+        raise CommandFailed(
+            87, f"Each machine needs an address in {', '.join(subnets)}; or use 'cluster join' there.", "bad-argument"
+        )
+    return _join(session, found, found.hosts)
+
+
+def _subnets(session: Session) -> tuple[str, ...]:
+    networks = [each for each in session.call(api.network.status()) if each["address"]]
+    # Nodes of earlier releases report only one subnet for each network.
+    return tuple(
+        SUBNET_SEPARATOR.join(each.get("subnets") or [str(ipaddress.ip_network(f"{each['address']}/{each['mask']}"))])
+        for each in networks
+    )
+
+
+def _validated(
+    session: Session,
+    hosts: Sequence[str],
+    port: str | None,
+    profile: str | None,
+    cluster: str,
+    subnets: tuple[str, ...] = (),
+) -> Survey:
+    session.progress("Validating the machines...")
+    found = survey(hosts, port, profile, cluster, subnets)
+    text = "\n".join(validate.lines([each for each in found.findings if each["level"] != PASS]))
+    if any(each["level"] == FAIL for each in found.findings):
+        raise CommandFailed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
+    session.progress(text)
+    return found
+
+
+def _join(session: Session, found: Survey, hosts: dict[str, str]) -> Screen:
+    for at, (name, host) in enumerate(hosts.items()):
+        session.progress(f"Adding {name}...")
+        add_command, rest = (
+            f"cluster node add --ssh{f' --cluster {session.target}' if session.target else ''} ",
+            [*hosts.values()][at:],
+        )
+        try:
+            token = session.call(api.cluster.make_join_token(name, 600))
+            ssh.run(host, "clussvc", "join", "-", *found.node_arguments(name), stdin_text=token)
+        except CommandFailed as failed:
+            raise _with_advice(failed, f"Fix that, then continue with: {add_command}{' '.join(rest)}") from failed
+        _start(host, f"continue with: {add_command}{' '.join(rest[1:])}" if rest[1:] else "")
+        _wait_up(session, name)
+        access.update_addresses(session)
+    return node.status(session, None)
+
+
+def _start(host: str, next_step: str) -> None:
+    try:
+        ssh.run(host, "systemctl", "enable", "--now", "clussvc")
+    except CommandFailed as failed:
+        advice = (
+            f"{host} is a node now, but its service did not start. Fix that, and run 'systemctl enable --now clussvc'"
+            " there."
+        )
+        raise _with_advice(failed, f"{advice} Then {next_step}" if next_step else advice) from failed
+
+
+def _with_advice(failed: CommandFailed, advice: str) -> CommandFailed:
+    return CommandFailed(failed.report.status, f"{failed}\n{advice}", failed.report.code)
+
+
+def _wait_up(session: Session, name: str) -> None:
+    def poll() -> WaitState:
+        up = any((each["name"], each["state"]) == (name, "Up") for each in session.call(api.node.status()))
+        return WaitState.DONE if up else WaitState.PENDING
+
+    if session.wait(poll, UP_WITHIN_S) is not WaitState.DONE:
+        raise CommandFailed(
+            STATUS_PENDING, f"{name} has joined but is not up yet; see 'journalctl -u clussvc' there.", "not-up"
+        )

@@ -1,0 +1,223 @@
+"""``cluster quorum``: the kind of quorum, the quorum disk and the witness."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.admin.client import CommandRefused
+from clussvc.model.reports import needs_level
+from clussvc.model.user_input import units
+from clussvc.model.voting.witness_url import is_store_url
+from cluster_cli import render
+from cluster_cli.commands import common, secret_values
+from cluster_cli.commands.declaration import argument, change, option, query
+from cluster_cli.commands.kinds import (
+    FILE,
+    LOCATION,
+    Amount,
+    Choice,
+    Word,
+)
+from cluster_cli.output import tables
+from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed, Session, UsageError, amount_of
+
+KINDS: Final = {
+    **dict.fromkeys(("majority", "mns", "majority node set"), "majority node set"),
+    **dict.fromkeys(("local", "local quorum"), "local quorum"),
+    **dict.fromkeys(("disk", "quorum disk", "physical disk"), "quorum disk"),
+}
+"""Accepted names of quorum types. Any other word is the path or URL of a quorum disk."""
+
+
+@query("quorum show")
+def show(session: Session) -> Screen:
+    """Show the kind of quorum and the votes."""
+    return changed(session)
+
+
+@change("quorum set")
+@argument("kind", Choice("majority", "local", "disk"), required=False)
+@option("--path", LOCATION, "The quorum disk: a device, a file on a share, or iscsi://HOST/TARGET/LUN.")
+@option("--path-file", FILE, "Read the path from this file, because it contains a password.")
+@option("--max-log-size", Amount("size", "KiB"), "The maximum size of the Raft log on the quorum disk.")
+@option("--disk-lease", Word("duration"), "The duration of the disk lease, or auto.")
+def set_(
+    session: Session,
+    kind: str | None,
+    path: str | None,
+    path_file: str | None,
+    max_log_size: int | None,
+    disk_lease: str | None,
+) -> Screen:
+    """Change the kind of quorum or the quorum disk.
+
+    --force overwrites whatever the disk contains.
+    """
+    if not (kind or path or path_file or max_log_size or disk_lease):
+        raise UsageError("Give a kind of quorum, or an option to change.")
+    if path and path_file:
+        raise UsageError("Give either --path or --path-file.")
+    path = secret_values.read_secret("path", path_file) if path_file else path
+    choose(
+        session, kind or "", path or "", max_log_size or 0, lease_ms(session.option("disk-lease"), disk_lease or "0")
+    )
+    return changed(session, storage=bool(kind or path))
+
+
+def lease_ms(option_name: str, text: str) -> int:
+    """Convert the duration of the disk lease. 0 keeps it, and -1 is automatic."""
+    return -1 if text.casefold() == "auto" else amount_of(option_name, text, "ms")
+
+
+def choose(session: Session, wanted: str, path: str, size_kb: int, hold_ms: int) -> None:
+    """Change the quorum. ``wanted`` is a kind, or the path of a disk."""
+    kind = KINDS.get(wanted.casefold())
+    if wanted and kind is None and path:
+        raise UsageError(
+            f"'{wanted}' is not majority, local or disk; give the disk itself with {session.option('path')}."
+        )
+    location = path or (wanted if kind is None else "")
+    session.change(api.cluster.set_quorum(kind or "", size_kb, hold_ms, location, session.force))
+
+
+@change("quorum set-witness")
+@argument("location", LOCATION)
+@option("--credential-file", FILE, "Read the credential for a URL from this file; - is standard input.")
+def set_witness(session: Session, location: str, credential_file: str | None) -> Screen:
+    """Break ties with a witness daemon, object storage or a directory on a share.
+
+    LOCATION is witness://HOST[:PORT], s3://BUCKET?region=REGION, azure://ACCOUNT/CONTAINER, or a directory.
+    """
+    use_witness(session, location, secret_values.read_secret("credential", credential_file) if credential_file else "")
+    return changed(session, witness=True)
+
+
+@change("quorum set-witness-credential")
+@argument("file", FILE)
+def set_witness_credential(session: Session, file: str) -> Screen:
+    """Replace the witness's credential with the one in a file; - is standard input."""
+    return set_witness(session, "", file)
+
+
+@change("quorum unset-witness")
+def unset_witness(session: Session) -> Screen:
+    """Remove the witness."""
+    before = session.call(api.cluster.quorum())
+    voters = len(before["voters"])
+    fencing_takes_over = bool(before.get("fencing_tie_breaker")) and voters + len(before["without_vote"]) == 2
+    if before["witness"] and voters % 2 == 0 and not fencing_takes_over:
+        session.require_force(
+            f"Without the witness, the loss of {voters // 2} of the {voters} voters can stop all groups."
+        )
+    return set_witness(session, "none", None)
+
+
+def use_witness(session: Session, location: str, credential: str) -> None:
+    """Set the witness. The location ``none`` removes it, and an empty one keeps it."""
+    if credential:
+        if session.level < 2:
+            raise CommandRefused(needs_level(2, session.level))
+        session.change(api.cluster.set_witness_store(location, credential, session.force))
+        return
+    try:
+        session.change(api.cluster.set_witness("" if location.casefold() == "none" else location, session.force))
+    except CommandRefused as refused:
+        if refused.report.code != "no-credential":
+            raise
+        remedy = "--credential-file FILE" if session.linux else "/secretfile:credential=FILE"
+        raise CommandFailed(refused.report.status, f"{refused} Add {remedy}.", refused.report.code) from None
+
+
+@change("quorum renew-log")
+def renew_log(session: Session) -> Screen:
+    """Start a new Raft log, so that a node that has lost its log can rejoin."""
+    session.change(api.cluster.renew_log())
+    return common.done("") if session.whatif else changed(session)
+
+
+def changed(session: Session, *, witness: bool = False, storage: bool = False) -> Screen:
+    """Show the quorum, without the nodes' reports that a change of the witness or the storage has outdated."""
+    data: dict[str, Any] = {**session.call(api.cluster.quorum())}
+    changed_store = witness and is_store_url(data["witness"])
+    if changed_store:
+        data |= {"seen_by": {data["asked_node"]: None}, "witness_trouble": None}
+    elif (witness or storage) and "seen_by" in data:
+        # The change itself has already warned about nodes that cannot use the new storage.
+        data["seen_by"] = {node: problem for node, problem in data["seen_by"].items() if node == data["asked_node"]}
+    return _quorum_screen(session, data, witness_tested=changed_store and not session.force)
+
+
+def _amount(session: Session, number: int, unit: str, cluster_exe_unit: str) -> str:
+    return units.exact(number, unit) if session.linux else f"{number} {cluster_exe_unit}"
+
+
+def _quorum_screen(session: Session, data: Any, *, witness_tested: bool) -> Screen:
+    lines: list[tuple[str, object]] = [("Quorum Resource", data["type"])]
+    if data["device"]:
+        guard = "persistent reservations" if data["reservations"] else "the on-disk lease"
+        if data["type"] != "Physical Disk":
+            guard = f"the arbitration of {data['type']}"
+        hold_source = "set" if data["hold_is_set"] else "by the timing profile"
+        lines += [
+            ("Device", data["device"]),
+            ("Max Log Size", _amount(session, data["max_log_kb"], "KiB", "KB")),
+            ("Guarded by", guard),
+            ("Hold", f"{_amount(session, data['hold_ms'], 'ms', 'ms')} ({hold_source})"),
+            ("Owner", data["coordinator"] or "(none known)"),
+            *(_device_access(data) if data["type"] == "Physical Disk" else []),
+        ]
+    else:
+        lines += [
+            ("Voting nodes", ", ".join(data["voters"])),
+            ("Votes needed", data["votes_needed"]),
+            ("Votes held", f"{data['votes_held']} (as seen by the answering node)"),
+            ("Coordinator", data["coordinator"] or "(none known)"),
+        ]
+        lines += _tie_breakers(data)
+        if witness_tested:
+            lines.append(("Witness test", "passed on the running nodes"))
+        elif data["witness"]:
+            lines += _device_access(data)
+    for warning in data.get("warnings", ()):
+        session.note(f"{warning}.")
+    return Screen(text=tables.titled(session, "Listing the quorum:", "\n".join(render.key_lines(lines))), data=data)
+
+
+def _tie_breakers(data: Any) -> list[tuple[str, object]]:
+    """Return the rows for non-voters, dynamic votes and the witness, if there are any."""
+    lines: list[tuple[str, object]] = []
+    if data["without_vote"]:
+        lines.append(("Without a vote", ", ".join(data["without_vote"])))
+    if data["dynamic_votes"]:
+        lines.append(("Dynamic votes", "on"))
+    if data.get("fencing_tie_breaker"):
+        lines.append(("Fencing", data["fencing_tie_breaker"]))
+    if data["witness"]:
+        lines += [("Witness", data["witness"]), ("Witness state", _witness_state(data))]
+    return lines
+
+
+def _witness_state(data: Any) -> str:
+    if data.get("witness_tie") == "lost":
+        return f"has decided against {data['asked_node']}"
+    if data.get("witness_tie") == "waiting":
+        return f"is deciding: {data['asked_node']} waits for its answer"
+    if len(data["voters"]) % 2:
+        return "not needed with an odd number of votes"
+    seen_by = data.get("seen_by", {})
+    if failing := [node for node in data["voters"] if seen_by.get(node)]:
+        if all(seen_by.get(node) != "" for node in data["voters"]):
+            return "cannot break a tie: no voter is known to reach it"
+        return f"at risk: {', '.join(failing)} cannot use it"
+    return "breaks a tie" if data["witness_open"] else "waits for all voters to confirm the latest change"
+
+
+def _device_access(data: Any) -> list[tuple[str, object]]:
+    """Return whether each node reaches the disk or witness. An earlier release reports only its own witness access."""
+    problems = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
+    return [
+        (f"Seen by {node}", "not checked" if problem is None else problem or "reached")
+        for node, problem in problems.items()
+    ]

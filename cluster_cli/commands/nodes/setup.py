@@ -1,0 +1,121 @@
+"""``cluster create`` and ``cluster join``, and the tokens with which machines join."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from clussvc import api
+from cluster_cli.commands import common
+from cluster_cli.commands.declaration import argument, change, option, together
+from cluster_cli.commands.kinds import (
+    TEXT,
+    Amount,
+    Word,
+)
+from cluster_cli.lists import split_list
+from cluster_cli.render import Screen
+from cluster_cli.session import Session, UsageError
+
+TOKEN_VALID_S: Final = 3_600
+TOKENS_MAX: Final = 16
+"""The most join tokens that one command creates."""
+
+_THIS_MACHINE: Final = together(
+    option(
+        "--address", Word("ip"), "The address at which other nodes reach this machine; one for each network.", many=True
+    ),
+    option("--node", TEXT, "The name of this node; the host name by default."),
+    option("--port", Word("port"), "The port for traffic between nodes."),
+)
+
+
+@change("create", local=True)
+@argument("name", TEXT)
+@option("--hosts", Word("host,..."), "Validate these machines and make them the nodes, as root over ssh.")
+@_THIS_MACHINE
+@option(
+    "--profile", Word("profile"), "The timing profile (auto, fast, lan, vm, wan, cloud), or a lease such as 1500ms."
+)
+@option("--quorum", Word("quorum"), "majority, local, or the path of a quorum disk. --force overwrites that disk.")
+@option("--max-log-size", Amount("size", "KiB"), "The maximum size of the Raft log on a quorum disk.")
+def create(
+    session: Session,
+    name: str,
+    hosts: str | None,
+    address: Sequence[str],
+    node: str | None,
+    port: str | None,
+    profile: str | None,
+    quorum: str | None,
+    max_log_size: int | None,
+) -> Screen:
+    """Create a cluster, on this machine or of several.
+
+    On this machine, give --address, and start the service afterwards. With --hosts, everything is chosen and started.
+    """
+    disk = _arguments(max_log_size=max_log_size) + ["--force"] * session.force
+    if hosts is not None:
+        from cluster_cli.commands.nodes import provisioning
+
+        if address or node:
+            raise UsageError("The names and addresses of remote machines are read from them; do not give them.")
+        session.target = name
+        return provisioning.create(session, name, split_list(hosts), port, profile, quorum, disk)
+    machine = _machine(session, address, node, port)
+    common.service_program(["create", "--cluster", name, *machine, *_arguments(profile=profile, quorum=quorum), *disk])
+    return common.done(f"Setup is complete for {name[:40]}.")
+
+
+@change("join", local=True)
+@argument("token", TEXT)
+@_THIS_MACHINE
+def join(session: Session, token: str, address: Sequence[str], node: str | None, port: str | None) -> Screen:
+    """Make this machine a node of a cluster.
+
+    'cluster node add' on a node prints the TOKEN; - reads it from standard input. Start the service afterwards.
+    """
+    common.service_program(
+        ["join", token, *_arguments(cluster=session.target), *_machine(session, address, node, port)]
+    )
+    return common.done("Setup is complete for this machine.")
+
+
+def _machine(session: Session, addresses: Sequence[str], node: str | None, port: str | None) -> list[str]:
+    if not addresses:
+        wanted = "--address IP" if session.linux else "/ipaddr:IP"
+        raise UsageError(f"Give {wanted}, the address at which other nodes reach this machine.")
+    listed = (address for text in addresses for address in split_list(text))
+    return [*(word for address in listed for word in ("--address", address)), *_arguments(node=node, port=port)]
+
+
+def _arguments(**values: object) -> list[str]:
+    """Return the options of ``clussvc`` that have a value."""
+    return [word for name, value in values.items() if value for word in (f"--{name.replace('_', '-')}", str(value))]
+
+
+def add_over_ssh(session: Session, hosts: Sequence[str], port: str | None = None, profile: str | None = None) -> Screen:
+    """Validate machines and make them nodes."""
+    from cluster_cli.commands.nodes import provisioning
+
+    session.require_terminal()
+    return provisioning.add(session, hosts, port, profile)
+
+
+def join_tokens(session: Session, nodes: Sequence[str], valid_s: int | None) -> Screen:
+    """Issue a join token for each new node, or one for any node."""
+    names = [name for name in dict.fromkeys(nodes) if name] or [""]
+    if len(names) > TOKENS_MAX:
+        raise UsageError(f"{len(names)} nodes were named; at most {TOKENS_MAX} can be added at once.")
+    valid_s = TOKEN_VALID_S if valid_s is None else valid_s
+    within = f"{valid_s} seconds" if valid_s < 120 else f"{valid_s // 60} minutes"
+    created, lines = [], []
+    for name in names:
+        token = session.call(api.cluster.make_join_token(name, valid_s))
+        created.append({"node": name or None, "token": token, "valid_s": valid_s})
+        if session.linux:
+            command = f"cluster join {token}{name and f' --node {name}'} --address ITS-ADDRESS"
+        else:
+            command = f"cluster /join:{token}{name and f' /node:{name}'} /ipaddr:ITS-ADDRESS"
+        lines += [f"On {name or 'the new machine'}, within {within}:", f"  {command}"]
+    return Screen(text="\n".join(lines), data=created)

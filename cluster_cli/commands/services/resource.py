@@ -1,0 +1,520 @@
+"""``cluster resource``: list, create, start, stop and configure resources."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.api.requests import Change
+from clussvc.api.support.arguments import Assigned
+from clussvc.model.aliases import display_name
+from clussvc.model.errors import ClusterError
+from clussvc.model.messages import Message, Suggestion
+from clussvc.model.resources.dependency_expression import parse_expression
+from clussvc.model.resources.failures import FAILS_ALONE, root_cause
+from cluster_cli import commands, render
+from cluster_cli.commands import common, properties, secret_values
+from cluster_cli.commands.declaration import argument, change, flag, option, query
+from cluster_cli.commands.kinds import (
+    GROUP,
+    LOCATION,
+    NODE,
+    RESOURCE,
+    TEXT,
+    TYPE,
+)
+from cluster_cli.commands.secret_values import Values
+from cluster_cli.output import tables
+from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed, Session, UsageError
+
+WAIT_S = 10.0
+"""How long a start or stop waits by default, as in cluster.exe."""
+
+_NAME: Final = argument("resource", RESOURCE)
+_INSTANCE: Final = option("--node", NODE, "In a parallel group: only the instance on this node.")
+_ENCRYPTED: Final = flag("--encrypted", "The files are keys, which are stored encrypted.")
+
+
+@query("resource list")
+@common.LIST_PARAMETERS
+@option("--group", GROUP, "Only the resources of this group.")
+@option("--type", TYPE, "Only the resources of this type.", "type_")
+@option("--node", NODE, "Only the resources on this node.")
+def list_(session: Session, pattern: str | None, group: str | None, type_: str | None, node: str | None) -> Screen:
+    """List resources."""
+    rows = status(session, None, node, selected(session, None, group, type_, node)).data
+    return common.matching(session, "resource", rows, pattern)
+
+
+def selected(
+    session: Session, name: str | None, group: str | None, type_: str | None, node: str | None
+) -> Sequence[Mapping[str, Any]]:
+    """Return the status rows that pass the filters. Raises CommandFailed if the named resource does not."""
+    wanted = {
+        "group": group and common.single(session.call(api.group.status(group)))["name"],
+        "type": type_ and common.single(session.call(api.resource_type.types(type_)))["name"],
+    }
+    rows: Sequence[Mapping[str, Any]] = session.call(api.resource.status(name, node))
+    for key, value in wanted.items():
+        if value and name and rows and rows[0][key] != value:
+            problem = f"Resource '{rows[0]['name']}' has the {key} '{rows[0][key]}', not '{value}'"
+            raise UsageError(f"{problem}. Nothing was done; correct {session.option(key)} or leave it out.")
+        rows = [row for row in rows if not value or row[key] == value]
+    return rows
+
+
+def status(
+    session: Session, name: str | None, node: str | None, only: Sequence[Mapping[str, Any]] | None = None
+) -> Screen:
+    """Show the status table, or ``only`` these rows, with notes on their conditions."""
+    rows = session.call(api.resource.status(name, node)) if only is None else only
+    if disabled := [each["name"] for each in rows if each.get("disabled")]:
+        session.note(f"Disabled: {', '.join(disabled)}.")
+    for one in (row for shown in rows for row in shown["instances"] or (shown,)):
+        if one["state"] == "Failed" and one["detail"]:
+            session.note(f"Resource '{one['name']}' failed on {one['node']}: {root_cause(one['detail'])}.")
+            if FAILS_ALONE in one["detail"]:
+                session.note(f"Resource '{one['name']}' stays failed: {FAILS_ALONE}.")
+        if failure := one.get("reload_failure"):
+            session.note(f"Resource '{one['name']}' {failure}.")
+        for warning in one.get("warnings", ()):
+            session.note(f"Resource '{one['name']}' on {one['node']} warns: {warning.rstrip('.')}.")
+        if one.get("maintenance"):
+            session.note(
+                f"Resource '{one['name']}' is in maintenance mode: its failures are ignored while it is online."
+            )
+        if in_sync := one.get("in_step"):
+            session.note(f"In sync with '{one['name']}' and eligible for promotion: {', '.join(in_sync)}.")
+        if name and (position := one.get("position")):
+            session.note(f"A node is promoted only if its data has reached {_position(position)}.")
+        if name and one.get("copies"):
+            _note_replicas(session, one["copies"])
+    subject = f"resource '{rows[0]['name']}'" if name and rows else "all available resources"
+    where = f" on node '{node}'" if node else ""
+    return tables.screen(session, "resource", rows, f"Listing status for {subject}{where}:")
+
+
+def _note_replicas(session: Session, replicas: Sequence[Mapping[str, Any]]) -> None:
+    """Add a note with each replica's last report. The text of a node that is down is outdated, and is left out."""
+    down = {each["name"] for each in session.call(api.node.status()) if each["state"] == "Down"}
+    for each in replicas:
+        text = each["words"] or f"has the promotion score {each['fitness']}"
+        if each["words"] and each["node"] in down:
+            text = "does not report, because that node is down"
+        session.note(f"The replica on {each['node']} {text}.")
+
+
+@query("resource show")
+@_NAME
+def show(session: Session, resource: str) -> Screen:
+    """Show a resource with its dependencies, owners and settings."""
+    (row,) = status(session, resource, None).data
+    providers = [provider["name"] for provider in session.call(api.resource.dependencies(resource))]
+    possible_owners = session.call(api.resource.owners(resource))
+    private = [one for one in properties.Properties(session, "resource", resource).rows() if one["private"]]
+    facts = [
+        ("Resource", row["name"]),
+        ("State", row["state"]),
+        ("Enabled", "no" if row.get("disabled") else ""),
+        ("Node", row["node"] or [instance["node"] for instance in row["instances"]]),
+        ("Group", row["group"]),
+        ("Type", display_name(row["type"])),
+        ("Depends on", row.get("alternatives") or providers),
+        ("Possible owners", possible_owners),
+        ("Restart pending for", row.get("restart_pending") or ""),
+    ]
+    lines = tables.facts(facts, session.paint)
+    if private:
+        lines += [
+            "",
+            "Private properties:",
+            *(f"  {tables.text(one['name'])}={tables.text(one['text'])}" for one in private),
+        ]
+    data = {**row, "depends_on": providers, "possible_owners": possible_owners, "private": private}
+    return Screen(text="\n".join(lines), data=data)
+
+
+@change("resource create")
+@_NAME
+@properties.SETTINGS
+@option("--group", GROUP, "The group that it belongs to.", required=True)
+@option("--type", TYPE, "Its type; see 'cluster type list'.", "type_", required=True)
+@properties.PARAMETERS
+@properties.SECRETS
+def create(
+    session: Session,
+    resource: str,
+    settings: Sequence[Assigned],
+    group: str,
+    type_: str,
+    secret: Sequence[str],
+    secret_files: Sequence[str],
+    parameters: Sequence[Assigned] = (),
+) -> Screen:
+    """Create a resource, which stays offline."""
+    values = properties.of_new_object(
+        "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, type_), parameters
+    )
+    return create_with(session, resource, group, type_, values)
+
+
+def create_with(session: Session, name: str, group: str, type_: str, values: Values, separate: bool = False) -> Screen:
+    """Create a resource with these properties."""
+    values = secret_values.for_new_object(session, values, type_)
+    session.progress(f"Creating resource '{name}'...\n")
+    session.change(api.resource.create(name, type_, group, separate, [*values.common], [*values.private]))
+    return _table(session, name)
+
+
+@change("resource delete")
+@_NAME
+def delete(session: Session, resource: str) -> Screen:
+    """Delete a resource. One that is running needs --force."""
+    session.progress(f"Deleting resource '{resource}'...")
+    session.change(api.resource.delete(resource))
+    return common.deleted(session, f"resource '{resource}'")
+
+
+@change("resource rename")
+@_NAME
+@argument("new_name", TEXT)
+def rename(session: Session, resource: str, new_name: str) -> Screen:
+    """Rename a resource."""
+    session.change(api.resource.rename(resource, new_name))
+    return _table(session, new_name)
+
+
+@change("resource start")
+@_NAME
+@_INSTANCE
+def start(session: Session, resource: str, node: str | None) -> Screen:
+    """Bring a resource online, after its dependencies."""
+    name = _instance(session, resource, node)
+    session.progress(f"Bringing resource '{name}' online...\n")
+    session.change(api.resource.online(name))
+    return _wait(session, "resource online", name)
+
+
+@change("resource stop")
+@_NAME
+@_INSTANCE
+def stop(session: Session, resource: str, node: str | None) -> Screen:
+    """Take a resource offline, after its dependents."""
+    name = _instance(session, resource, node)
+    session.progress(f"Taking resource '{name}' offline...\n")
+    session.change(api.resource.offline(name))
+    return _wait(session, "resource offline", name)
+
+
+@change("resource disable")
+@_NAME
+def disable(session: Session, resource: str) -> Screen:
+    """Stop a resource and its dependents, and skip them when the group starts."""
+    session.require_level_2_release()
+    session.refuse_unconfirmed_risks()
+    session.progress(f"Disabling resource '{resource}'...\n")
+    session.change(api.resource.disable(resource))
+    return _wait(session, "resource offline", resource)
+
+
+@change("resource enable")
+@_NAME
+def enable(session: Session, resource: str) -> Screen:
+    """Allow a disabled resource to start again. This does not start it."""
+    session.require_level_2_release()
+    session.change(api.resource.enable(resource))
+    screen = _table(session, resource)
+    if not screen.data[0]["persistent"]:
+        start_group = Suggestion("group start", screen.data[0]["group"])
+        session.advise(Message("It is still offline. Start it with its group: {command}", command=start_group))
+    return screen
+
+
+@change("resource restart")
+@_NAME
+@_INSTANCE
+def restart(session: Session, resource: str, node: str | None = None) -> Screen:
+    """Stop a resource and its dependents, and start them again."""
+    return commands.restart.restart(session, "resource", resource, node, lambda: _table(session, resource))
+
+
+@change("resource move")
+@_NAME
+@argument("group", GROUP)
+def move(session: Session, resource: str, group: str) -> Screen:
+    """Move a resource to another group.
+
+    All resources that are tied to it by dependencies move with it. To change the node, use 'cluster group move'.
+    """
+    session.progress(f"Moving resource '{resource}' to group '{group}'...\n")
+    before = {one["name"]: one["group"] for one in session.call(api.resource.status())}
+    session.change(api.resource.move(resource, group))
+    (named,) = session.call(api.resource.status(resource))
+    moved = (
+        one for one in session.call(api.resource.status()) if before.get(one["name"], one["group"]) != one["group"]
+    )
+    rows = [named, *(one for one in moved if one["group"] == named["group"] and one["name"] != named["name"])]
+    return tables.screen(session, "resource", rows)
+
+
+properties.declare("resource", "resource", RESOURCE)
+
+
+@change("resource add-dependency")
+@_NAME
+@argument("provider", RESOURCE)
+def add_dependency(session: Session, resource: str, provider: str) -> Screen:
+    """Make a resource depend on another."""
+    request = api.resource.add_dependency(resource, provider)
+    _confirm_subnets(session, [request])
+    session.progress(f"Making resource '{resource}' depend on resource '{provider}'...\n")
+    session.change(request)
+    return dependencies(session, resource)
+
+
+@change("resource remove-dependency")
+@_NAME
+@argument("provider", RESOURCE)
+def remove_dependency(session: Session, resource: str, provider: str) -> Screen:
+    """Remove a dependency."""
+    request = api.resource.remove_dependency(resource, provider)
+    _confirm_subnets(session, [request])
+    session.progress(f"Removing the dependency of resource '{resource}' on resource '{provider}'...\n")
+    session.change(request)
+    return dependencies(session, resource)
+
+
+@change("resource set-dependencies")
+@_NAME
+@argument("expression", TEXT)
+def set_dependencies(session: Session, resource: str, expression: str) -> Screen:
+    """Replace all dependencies with an expression.
+
+    An example is '[Disk] and ([Address 1] or [Address 2])'.
+    """
+    try:
+        sets = parse_expression(expression)
+    except ClusterError as error:
+        raise CommandFailed(87, error.message, error.code) from error
+    wanted = {common.single(session.call(api.resource.status(one)))["name"] for one in set().union(*sets)}
+    present = {each["name"] for each in session.call(api.resource.dependencies(resource))}
+    steps = ((api.resource.add_dependency, wanted - present), (api.resource.remove_dependency, present - wanted))
+    changes = [request(resource, each) for request, some in steps for each in sorted(some)]
+    if sets[1:] or _alternatives(session, resource):
+        changes.append(api.resource.set_alternatives(resource, expression))
+    _confirm_subnets(session, changes)
+    session.change_many(changes)
+    return dependencies(session, resource)
+
+
+def _confirm_subnets(session: Session, changes: Sequence[Change]) -> None:
+    """Require a confirmation if these dependency changes take nodes away from a multi-subnet group."""
+    if changes and not session.whatif:
+        session.refuse_unconfirmed_risks()
+        session.assess(changes, only="subnet-dependency")
+
+
+def _alternatives(session: Session, name: str) -> str:
+    return str(session.call(api.resource.status(name))[0].get("alternatives", ""))
+
+
+def dependencies(session: Session, name: str) -> Screen:
+    """Show the direct dependencies."""
+    providers = session.call(api.resource.dependencies(name))
+    if session.linux:
+        return Screen(text=f"Depends on: {tables.text([row['name'] for row in providers]) or 'none'}", data=providers)
+    screen = tables.screen(session, "resource", providers, f"Listing dependencies for resource '{name}':")
+    expression = _alternatives(session, name)
+    return replace(screen, text=f"{screen.text}\n\nDependency expression: {expression}") if expression else screen
+
+
+@query("resource dependents")
+@_NAME
+def dependents(session: Session, resource: str) -> Screen:
+    """List the resources that depend directly on a resource."""
+    title = f"Listing dependents of resource '{resource}':"
+    return tables.screen(session, "resource", session.call(api.resource.dependents(resource)), title)
+
+
+@change("resource add-owner")
+@_NAME
+@argument("node", NODE, required=False)
+@flag("--all", "Allow all nodes, including future ones.", "all_")
+def add_owner(session: Session, resource: str, node: str | None, all_: bool = False) -> Screen:
+    """Add a possible owner."""
+    if all_ == bool(node):
+        raise UsageError("Give either a NODE or --all.")
+    if node is None or node == "*":
+        session.change(api.resource.set_all_owners(resource))
+    elif node.casefold() in map(str.casefold, session.call(api.resource.owners(resource))):
+        session.note(f"Node {node} is already a possible owner of '{resource}'.")
+    else:
+        session.change(api.resource.add_owner(resource, node))
+    return owners(session, resource)
+
+
+@change("resource remove-owner")
+@_NAME
+@argument("node", NODE)
+def remove_owner(session: Session, resource: str, node: str) -> Screen:
+    """Remove a possible owner."""
+    session.change(api.resource.remove_owner(resource, node))
+    return owners(session, resource)
+
+
+def owners(session: Session, name: str) -> Screen:
+    """Show the possible owners."""
+    title = f"Listing possible owners for resource '{name}':"
+    return tables.names(
+        session, session.call(api.resource.owners(name)), "Possible owners", "Possible Owner Nodes", title
+    )
+
+
+@query("resource checkpoints")
+@_NAME
+@_ENCRYPTED
+def checkpoints(session: Session, resource: str, encrypted: bool) -> Screen:
+    """List the files that follow a resource to the next node."""
+    rows = session.call(api.resource.checkpoints(resource, encrypted))
+    lines = render.CHECKPOINTS.lines((row["path"], row["node"] or "-", row["bytes"]) for row in rows)
+    lines += [f"Warning: {row['problem']}." for row in rows if row.get("problem")]
+    kind = "keys" if encrypted else "files and directories"
+    return Screen(text=render.titled(f"Listing the checkpointed {kind} of resource '{resource}':", lines), data=rows)
+
+
+@change("resource add-checkpoint")
+@_NAME
+@argument("path", LOCATION, many=True)
+@_ENCRYPTED
+def add_checkpoint(session: Session, resource: str, path: Sequence[str], encrypted: bool) -> Screen:
+    """Make files or directories follow a resource to the next node."""
+    session.change(api.resource.add_checkpoints(resource, [*path], encrypted))
+    return checkpoints(session, resource, encrypted)
+
+
+@change("resource remove-checkpoint")
+@_NAME
+@argument("path", LOCATION, many=True)
+@_ENCRYPTED
+def remove_checkpoint(session: Session, resource: str, path: Sequence[str], encrypted: bool) -> Screen:
+    """Remove checkpoints."""
+    session.change(api.resource.remove_checkpoints(resource, [*path], encrypted))
+    return checkpoints(session, resource, encrypted)
+
+
+@change("resource fail")
+@_NAME
+@_INSTANCE
+def fail(session: Session, resource: str, node: str | None) -> Screen:
+    """Mark a resource as failed, to test its restart policy."""
+    name = _instance(session, resource, node)
+    session.progress(f"Failing resource '{name}'...\n")
+    session.change(api.resource.fail(name))
+    return _table(session, name)
+
+
+@change("resource clear-failures")
+@_NAME
+def clear_failures(session: Session, resource: str) -> Screen:
+    """Reset the fail counts of a resource's group, and retry what has failed."""
+    return commands.group.clear_failures(session, common.single(session.call(api.resource.status(resource)))["group"])
+
+
+@change("resource promote")
+@_NAME
+@argument("node", NODE)
+def promote(session: Session, resource: str, node: str) -> Screen:
+    """Promote the replica on a node when none is in sync.
+
+    If commits may be lost, this needs --force. For a planned switchover, use 'cluster group move'.
+    """
+    (one,) = session.call(api.resource.status(resource))
+    in_sync, force = one.get("in_step", []), session.option("force")
+    awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
+    if awaited and not session.confirmed:
+        raise CommandFailed(
+            87,
+            f"Quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if "
+            f"{node} is promoted. Start the replicas on those nodes if you can. If not, add {force}.",
+            "may-lose-commits",
+        )
+    if in_sync and node.casefold() not in (each.casefold() for each in in_sync) and not session.confirmed:
+        raise CommandFailed(
+            87,
+            f"The replica on {node} was out of sync: promoting it permanently loses the commits made since it was "
+            f"last in sync.{_describe_loss(one.get('copies', ()), in_sync, node)} Recorded as in sync: "
+            f"{', '.join(in_sync)}. Use one of these if it has the right data. If not, add {force}.",
+            "may-lose-commits",
+        )
+    if one.get("read_quorum") and one["state"] != "Online" and not session.confirmed:
+        raise CommandFailed(
+            87,
+            f"Commits did not wait for every replica, so {node} may lack some, which are then lost. Start the replicas"
+            f" on {one['read_quorum']} of {', '.join(in_sync)} if you can. If not, add {force}.",
+            "may-lose-commits",
+        )
+    stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
+    if stale and not in_sync and not session.confirmed:
+        raise CommandFailed(
+            87,
+            f"The replica on {node} has a negative or missing promotion score, so its data may be stale, and "
+            "promoting it loses whatever is missing. Bring back a node with current data if you can. If not, add "
+            f"{force}.",
+            "may-lose-commits",
+        )
+    if in_sync and one.get("position") and one["node"] and one["state"] != "Online" and not session.confirmed:
+        raise CommandFailed(
+            87,
+            f"The data on {node} would be promoted without a check that it has reached the recorded position "
+            f"({_position(one['position'])}). Missing commits are then removed from all nodes. If you have restored a "
+            f"backup there, or accept the loss, add {force}.",
+            "may-lose-commits",
+        )
+    session.change(api.resource.force_leader(resource, node))
+    screen = status(session, resource, None)
+    if not session.whatif and screen.data[0]["state"] != "Online":
+        session.note(f"The replica on {node} was chosen, and is promoted as soon as '{one['name']}' starts there.")
+    return screen
+
+
+def _position(position: Mapping[str, Any]) -> str:
+    high, low = divmod(position["offset"], 1 << 32)
+    return f"timeline {position['timeline']}, WAL position {high:X}/{low:X}"
+
+
+def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str], node: str) -> str:
+    """Describe the data loss according to the primary's last report, and resource a replica that has more data."""
+    known = sorted((each for each in replicas if each["until_ms"]), key=lambda each: -each["fitness"])
+    chosen = next((each for each in known if each["node"].casefold() == node.casefold()), None)
+    if chosen is None:
+        return " The amount is unknown."
+    newest, best = known[0], next(each for each in known if each["node"] not in in_sync)
+    return (
+        f" That is everything since {render.utc(chosen['until_ms'])} UTC: at the primary's last report, "
+        f"{(newest['until_ms'] - chosen['until_ms']) / 1000:.0f} s and {newest['fitness'] - chosen['fitness']:,} "
+        "bytes."
+    ) + (f" The replica on {best['node']} has more." if best["fitness"] > chosen["fitness"] else "")
+
+
+@query("resource explain")
+@_NAME
+@common.EXPLAIN_OPTIONS
+@option("--node", NODE, "Explain why it is not on that node.")
+def explain(session: Session, resource: str, **options: Any) -> Screen:
+    """Explain a resource's state."""
+    return commands.insight.explain_object(session, "resource", resource, **options)
+
+
+def _instance(session: Session, name: str, node: str | None) -> str:
+    return session.call(api.resource.instance(name, node)) if node else name
+
+
+def _wait(session: Session, operation: str, name: str) -> Screen:
+    return common.wait_and_show(session, operation, name, lambda: _table(session, name), session.limit_s(WAIT_S))
+
+
+def _table(session: Session, name: str) -> Screen:
+    return tables.screen(session, "resource", session.call(api.resource.status(name)))

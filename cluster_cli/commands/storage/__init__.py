@@ -1,0 +1,1 @@
+"""Commands for databases, mirrored disks and file servers."""

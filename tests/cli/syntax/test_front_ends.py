@@ -1,0 +1,113 @@
+"""Every request can be made in both syntaxes, and no front end builds the input of another."""
+
+import ast
+import functools
+
+import pytest
+
+from clussvc import api
+from clussvc.api.requests import MODULES as API_MODULES
+from clussvc.api.requests import StartType
+from clussvc.api.support.owners import OBJECT_OF_KIND
+from cluster_cli.commands import DERIVED
+from cluster_cli.commands.declaration import all_commands
+from tests.test_layers import MODULES, imports, is_within
+
+WITHOUT_A_COMMAND = {
+    "Cluster.any_node_may_fail": "Cluster.any_may_fail has replaced it.",
+    "Cluster.fingerprint": "It compares nodes in tests and in validation.",
+    "Cluster.next_page": "A long poll of the web console.",
+    "Cluster.next_status": "A long poll of the web console.",
+    "Cluster.renew_certificate": "The client renews its certificate by itself.",
+    "HttpApi.whoami": "It lets an HTTP client check its credential.",
+    "Mirror.create": "The command builds the same batch with the same code, which also works with release 0.3.0.",
+    "Node.samples": "It feeds the charts of the web console.",
+    "Insight.outages": "It feeds the timeline of the web console.",
+    "Insight.shutdown_check": "It is part of 'node explain'.",
+    "Upkeep.sign_in": "Only the console process may send it.",
+    "Upkeep.sign_in_refused": "Only the console process may send it.",
+    "Upkeep.sign_out": "Only a console session can send it.",
+}
+OF_ONE_SYNTAX = {
+    "Node.capacity": "It only adds a table to 'node show'; the limits are properties.",
+}
+OF_ALL_KINDS = {"properties", "private", "set_properties", "set_private"}
+"""clussvc.api.support.owners builds these for any kind of object."""
+
+
+@functools.cache
+def definitions(module):
+    """Return the top-level statements of a module by the name that they define, and its imports."""
+    tree = ast.parse(MODULES[module].read_bytes())
+    defined = {}
+    for node in tree.body:
+        targets = getattr(node, "targets", None) or [getattr(node, "target", node)]
+        for target in targets:
+            defined[getattr(target, "id", None) or getattr(target, "name", None)] = node
+    imported = {
+        alias.asname or alias.name: f"{node.module}.{alias.name}"
+        for node in ast.walk(tree)
+        if isinstance(node, ast.ImportFrom)
+        for alias in node.names
+    }
+    return defined, imported
+
+
+def requests_from(roots):
+    """Return the requests that these functions, classes and tables refer to, directly or through others."""
+    objects = {module: name for name, module in API_MODULES.items()}
+    requests, seen, pending = set(), set(), [*roots]
+    while pending:
+        name = pending.pop()
+        module, _, member = name.rpartition(".")
+        module = definitions("cluster_cli.commands")[1].get(module.removeprefix("cluster_cli.commands."), module)
+        if name in seen or module not in MODULES:
+            continue
+        seen.add(name)
+        if module.removeprefix("clussvc.api.") in objects:
+            declared = api.find(objects[module.removeprefix("clussvc.api.")], member)
+            requests |= {declared.name} if declared else set()
+            pending += [f"clussvc.operations.kinds.{declared.module}.KINDS"] if isinstance(declared, StartType) else []
+            continue
+        defined, imported = definitions(module)
+        for node in ast.walk(defined[member]) if member in defined else ():
+            if isinstance(node, ast.Name | ast.Attribute):
+                head, dot, rest = ast.unparse(node).partition(".")
+                pending.append(f"{imported.get(head, f'{module}.{head}')}{dot}{rest}")
+    return requests
+
+
+def functions_of(commands):
+    return [f"{command.function.__module__}.{command.function.__qualname__.partition('.')[0]}" for command in commands]
+
+
+def linux_style():
+    return functions_of(all_commands())
+
+
+def cluster_exe():
+    by_declaration = [("file-server", "join"), ("file-server", "leave")]
+    derived = [command for command in all_commands() if command.path[0] in DERIVED or command.path in by_declaration]
+    return ["cluster_cli.grammar.objects.OBJECTS", *functions_of(derived)]
+
+
+@pytest.mark.parametrize("entries", [linux_style, cluster_exe])
+def test_no_request_is_missing_from_a_syntax(entries):
+    """The object Nlb has its own program."""
+    reached = requests_from([*entries(), "cluster_cli.nlb.commands.run"])
+    reached |= {f"{name}.{method}" for name in OBJECT_OF_KIND.values() for method in OF_ALL_KINDS}
+
+    missing = {declared.name for declared in api.declarations()} - reached - OF_ONE_SYNTAX.keys()
+
+    assert missing == WITHOUT_A_COMMAND.keys()
+
+
+@pytest.mark.parametrize("package", ["commands", "postgresql", "output", "http_api", "console"])
+def test_shared_code_knows_no_syntax(package):
+    syntaxes = ("click", "cluster_cli.grammar", "cluster_cli.verbs", "cluster_cli.execution")
+    modules = [module for module in MODULES if is_within(module, f"cluster_cli.{package}")]
+
+    assert modules
+    assert [] == [
+        (module, name) for module in modules for name in imports(MODULES[module]) if is_within(name, *syntaxes)
+    ]
