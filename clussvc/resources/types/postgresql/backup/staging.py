@@ -170,8 +170,10 @@ class Staging:
         for path in sorted(wal.glob("[0-9A-F]" * 24)):
             if int(path.name[:8], 16) > timeline:
                 # The segment of a fork is archived under the later timeline, and begins with the WAL of the earlier.
+                # After a fork at its very start it has none, and a server that reads ahead would reject it forever.
                 high, low = divmod(self._plan.history.ancestors[timeline], 1 << 32)
-                if path.name[8:] == f"{high:08X}{low // path.stat().st_size:08X}":
+                segment, offset = divmod(low, path.stat().st_size)
+                if offset and path.name[8:] == f"{high:08X}{segment:08X}":
                     self._mark_archived(path.replace(wal / f"{timeline:08X}{path.name[8:]}").name)
                 path.unlink(missing_ok=True)
                 (wal / "archive_status" / f"{path.name}.done").unlink(missing_ok=True)
