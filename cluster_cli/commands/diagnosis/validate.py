@@ -24,7 +24,7 @@ from cluster_cli.lists import split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import Session, UsageError
 
-STYLE: Final = Path(__file__).parents[1] / "console" / "pages" / "style.css"
+STYLE: Final = Path(__file__).parents[2] / "console" / "pages" / "style.css"
 NOT_VALID: Final = 13
 """ERROR_INVALID_DATA."""
 

@@ -9,10 +9,9 @@ import yaml
 from clussvc.admin.client import connect
 from clussvc.model.user_input import units
 from clussvc.resources.types.catalogue import built_in_declarations
-from cluster_cli.console import fields, quantities
-from cluster_cli.session import Session
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
+from tests.cli.console_server.test_commands import Page, call
 
 __all__ = ["cluster"]
 
@@ -44,11 +43,7 @@ def by_pyro5(cluster, name, text, private):
 
 
 def by_console(cluster, name, text, private):
-    with connect(socket_path=cluster.socket) as client:
-        described = fields.describe(Session(_client=client), *(("type", "Health Check") if private else ("resource",)))
-    (field,) = (field for field in described if field["name"] == name)
-    word = quantities.word_of({"name": name, "text": text, "unit": field["unit"], "unset": field["unset"]})
-    cluster(f"res CHECK {'/priv' if private else '/prop'} {word}")
+    Page(cluster.access, cluster.socket).run(call("resource set", resource="CHECK", settings=[f"{name}={text}"]))
 
 
 @pytest.mark.parametrize("enter", [by_cluster_exe, by_linux_style, by_yaml, by_pyro5, by_console])

@@ -43,15 +43,11 @@ def call(words, **values):
 
 
 class Page:
-    """Sends requests as a page does, to a fake cluster with the running group APP."""
+    """Sends requests as a page does."""
 
     def __init__(self, access, socket_path):
         self.access, self.socket = access, socket_path
         self.sign_in(Role.ADMINISTRATOR)
-        self.run(
-            call("group create", group="APP", template="application", settings=["program=a", "address=10.0.0.50/24"])
-        )
-        self.run(call("group start", group="APP"))
 
     def sign_in(self, role):
         sessions = self.access.console_sessions()
@@ -75,7 +71,11 @@ def page():
     with tempfile.TemporaryDirectory(prefix="console-") as name:
         access, address = FakeAccess(), Path(name) / "admin.sock"
         with AdminServer(access, address):
-            yield Page(access, str(address))
+            page = Page(access, str(address))
+            settings = ["program=a", "address=10.0.0.50/24"]
+            page.run(call("group create", group="APP", template="application", settings=settings))
+            page.run(call("group start", group="APP"))
+            yield page
             assert [path.name for path in Path(name).glob("transfer-*")] == []
 
 
