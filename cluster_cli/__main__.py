@@ -15,13 +15,14 @@ def start() -> None:
         from cluster_cli import routing, streams
 
         streams.prepare()
-        if routing.is_linux_style(args):
-            sys.exit(routing.run_linux_style(args))
-        if not any(arg.startswith("-") for arg in args):
-            sys.exit(routing.run_cluster_exe(args))
-        from cluster_cli.main import main
+        with streams.full_disk_reported():
+            if routing.is_linux_style(args):
+                sys.exit(routing.run_linux_style(args))
+            if not any(arg.startswith("-") for arg in args):
+                sys.exit(routing.run_cluster_exe(args))
+            from cluster_cli.main import main
 
-        main()
+            main()
     finally:
         gc.freeze()  # The final garbage collection would take a tenth of a short command's run time.
 

@@ -101,6 +101,8 @@ def _answer_mistake(words: Sequence[str], report: Report, options: Sequence[str]
 
     accepted = _is_accepted(words)
     misread = accepted and (report.code == "unknown-cluster" or mistakes.names_missing_object(words, report.code))
+    if words and words[0] == "help" and (misread or not accepted):
+        return run_linux_style([*words[1:], "--help"])
     if misread and program.is_valid(words):
         code = run_linux_style([*words, *options])
         return execution.exit_code(report.status) if code == errors.ExitCode.USAGE else code
@@ -108,9 +110,13 @@ def _answer_mistake(words: Sequence[str], report: Report, options: Sequence[str]
 
     message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
     if not message:
-        if as_data or not words or words[0] not in _WITH_ONE_LINE_ERRORS:
+        if words and words[0] in _WITH_ONE_LINE_ERRORS:
+            message = report.message
+        elif not accepted:
+            message = masked_text(mistakes.of_unknown_command(words))
+        if as_data or not message:
             return None
-        errors.print_failure(report.message)
+        errors.print_failure(message)
         return execution.exit_code(report.status)
     if as_data:
         streams.print_error(f"Note: {masked_text(message)}")

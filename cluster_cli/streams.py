@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
+import errno
 import io
 import sys
+from collections.abc import Iterator
 
 from cluster_cli.render import printable
 
@@ -13,6 +16,18 @@ def prepare() -> None:
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="replace")
+
+
+@contextlib.contextmanager
+def full_disk_reported() -> Iterator[None]:
+    """Exit with a message, and not a traceback, if the output goes to a full disk."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+            raise
+        sys.stdout = None
+        sys.exit(f"Error: The output cannot be written: {error.strerror}. The command may have taken effect.")
 
 
 def print_progress(line: str) -> None:

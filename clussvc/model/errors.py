@@ -9,6 +9,9 @@ There are three kinds of errors, and only one is an exception (see docs/architec
 
 from __future__ import annotations
 
+ERROR_CODE_VARIABLE = "CLUSSVC_ERROR_CODE"
+"""If ``cluster`` sets this in the environment of ``clussvc``, that ends its error output with ``NAME=code``."""
+
 
 class ClusterError(Exception):
     """Something outside this process failed, is damaged or violated the protocol.

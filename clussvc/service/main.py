@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from clussvc import __version__
 from clussvc.linux.requirements import check_platform
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.user_input.text import normalize_name
@@ -75,6 +75,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return status
     except ClusterError as error:
         print(f"clussvc: {error}", file=sys.stderr)
+        if os.environ.get(ERROR_CODE_VARIABLE):
+            print(f"{ERROR_CODE_VARIABLE}={error.code}", file=sys.stderr)
         _log_setup(options, args, f"failed: {error}")
         if options is not None and options.run is _run and is_transient(error):
             # Keep the service manager from exhausting its restart attempts within seconds.

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from clussvc.api.requests import R
 from clussvc.model.aliases import display_name
-from clussvc.model.errors import ClusterError
+from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.operations.cluster import Outcome
 from cluster_cli import polling
 from cluster_cli.commands.declaration import IGNORED, argument, flag, option, together
@@ -41,10 +41,11 @@ EXPLAIN_OPTIONS: Final = together(
 )
 
 
-def service_program(args: Sequence[str], *, quiet: bool = False) -> list[str]:
+def service_program(args: Sequence[str], *, quiet: bool = False, own_code: bool = False) -> list[str]:
     """Run ``clussvc`` for something that only this machine can do, and return its output lines.
 
     It writes to this terminal unless ``quiet`` is set. CLUSSVC_CONFIG overrides the path of the configuration file.
+    With ``own_code``, a quiet failure has the code of the program's error.
     """
     config = os.environ.get("CLUSSVC_CONFIG")
     import subprocess
@@ -54,9 +55,13 @@ def service_program(args: Sequence[str], *, quiet: bool = False) -> list[str]:
         check=False,
         text=True,
         capture_output=quiet,
+        env={**os.environ, ERROR_CODE_VARIABLE: "1"} if own_code else None,
     )
     if finished.returncode:
         stderr = (finished.stderr or "").strip().removeprefix("clussvc: ")
+        message, _, code = stderr.rpartition(f"\n{ERROR_CODE_VARIABLE}=")
+        if message:
+            raise CommandFailed(87 if code.startswith("bad-") else 1, message, code)
         raise CommandFailed(
             finished.returncode if finished.returncode > 0 else 1,
             stderr or f"'clussvc {args[0]}' failed with exit code {finished.returncode}; see its message above.",

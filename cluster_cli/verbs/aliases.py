@@ -25,7 +25,7 @@ _VERBS: Final = {
     "status": "show",
     "delete": "rm remove",
     "evict": "rm remove delete",
-    "get": "config",
+    "get": "config list",
     "set": "update",
     "export": "show view",
     "start": "online enable",
@@ -42,12 +42,13 @@ _FIRST_WORDS: Final = {
     "ps": "resource list",
     "list-units": "resource list",
     "health": "status",
-    "is-active": "status --check",
+    "is-active": "status --check-online",
     "logs": "log show",
     "diff": "config apply --dry-run",
     **{word: f"config {word}" for word in ("apply", "undo", "rollback")},
     **{word: f"node {word}" for word in ("drain", "cordon", "uncordon", "standby", "unstandby")},
-    **{word: f"group {word}" for word in ("restart", "move", "describe", "inspect", "reset-failed")},
+    **{word: f"group {word}" for word in ("restart", "move", "reset-failed", "rm", "delete")},
+    **dict.fromkeys(("show", "describe", "inspect"), "group show"),
 }
 _VERB_FIRST: Final = ("group", "resource", "node", "network", "fence", "type", "template", "events", "operation")
 """The subjects that may also follow their verb, as in ``cluster describe node NODE1``."""
@@ -66,6 +67,10 @@ def expand(words: Sequence[str]) -> tuple[str, ...]:
         words = (subject, verb, *words[2:]) if verb else words
     elif _SUBJECTS.get(first, first) in ("group", "resource") and second == "logs":
         words = ("log", "show", *words[2:])
+    elif (first, second) == ("get", "all"):
+        words = ("status", *words[2:])
+    elif first in ("enable", "disable") and "--now" in words:  # Without it, systemctl neither starts nor stops.
+        words = ("group", *(word for word in words if word != "--now"))
     elif first in ("start", "stop") and second and not second.startswith("-"):
         words = ("group", *words)
     elif first in _FIRST_WORDS and not (first == "logs" and _verb("log", second)):

@@ -32,7 +32,7 @@ MEANINGS: Final[Mapping[ExitCode, str]] = {
     ExitCode.SUCCESS: "Success, also if nothing needed to be changed",
     ExitCode.FAILED: "The cluster refused the change, or the operation failed",
     ExitCode.USAGE: "The command line or a value is invalid; nothing was changed",
-    ExitCode.UNHEALTHY: "With `--check`: the health is not ok",
+    ExitCode.UNHEALTHY: "With `--check`: the health is not ok. With `--check-online`: the group is not online",
     ExitCode.NOT_FOUND: "There is no object with that name",
     ExitCode.DENIED: "Access was denied",
     ExitCode.UNAVAILABLE: "The cluster service does not respond, or its node has no quorum",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import shlex
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
@@ -15,7 +16,16 @@ from cluster_cli.commands.declaration import commands_of
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
 from cluster_cli.verbs import program
 
-_OTHER_WORDS: Final = {"shutdown": "stop --all", "startup": "start --all"}
+_OTHER_WORDS: Final = {
+    "shutdown": "stop --all",
+    "startup": "start --all",
+    "enable": "group start",
+    "disable": "group stop",
+    "reload": "group restart",
+    "constraint": "group dependencies",
+    **dict.fromkeys(("is-enabled", "is-failed"), "status"),
+    **dict.fromkeys(("cat", "edit"), "config export"),
+}
 """First words that people try, with the commands that they probably mean."""
 _NOT_FOUND: Final = {"fence": "fence-device-not-found", "resourcetype": "type-not-found"}
 
@@ -24,8 +34,8 @@ def of_refused_line(words: Sequence[str]) -> str:
     """Return the error for a line that neither syntax accepts, or an empty string if it resembles no command."""
     line = program.split(words)
     if not line.path:
-        meant = _first_word_meant(words)
-        return f"There is no command {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
+        meant = _first_word_meant(line.rest)
+        return f"There is no command {line.rest[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
     if line.rest and line.rest[0].startswith("-") and (missing := of_missing_verb(line)):
         return missing
     if not isinstance(line.command, click.Group) or not line.rest[1:]:
@@ -38,6 +48,14 @@ def of_refused_line(words: Sequence[str]) -> str:
         return f"The command goes before the name; did you mean '{meant}'?"
     near = _closest(first, verbs)
     return f"'cluster {subject}' has no command {first!r}; did you mean 'cluster {subject} {near}'?" if near else ""
+
+
+def of_unknown_command(words: Sequence[str]) -> str:
+    """Return the error for an unknown first word, unless it looks like a cluster's name before an object."""
+    is_verb = bool(words) and re.fullmatch("[a-z][a-z-]*", words[0])
+    if not is_verb or program.split(words).path or any(_closest(word, OBJECT_KEYWORDS) for word in words[:2]):
+        return ""
+    return f"There is no command {words[0]!r}. 'cluster --help' lists the commands."
 
 
 def of_missing_verb(line: program.Line) -> str:
@@ -76,8 +94,8 @@ def of_failed_line(words: Sequence[str], code: str) -> str:
         return f"This line names a cluster {line.path[0]!r}, which is unknown. {remedy}"
     if not names_missing_object(words, code):
         return ""
-    remedy = f"For the command, see '{typed} --help'."
-    return f"This line names a {OBJECT_KEYWORDS[words[0]].name} {words[1]!r}, which does not exist. {remedy}"
+    missing = f"there is no {OBJECT_KEYWORDS[words[0]].name} named {words[1]!r}"
+    return f"'{typed}' has a missing or invalid argument, and {missing}. See '{typed} --help'."
 
 
 def names_missing_object(words: Sequence[str], code: str) -> bool:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 import click
 
-from cluster_cli import streams
+from clussvc.model.reports import Report
+from cluster_cli import execution, render, streams
 from cluster_cli.commands import DERIVED, SECTIONS, SUBJECTS, declaration
 from cluster_cli.commands.declaration import commands_of
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
@@ -26,7 +28,7 @@ _SHARED: Final = {(word,) for word in SUBJECTS if word in OBJECT_KEYWORDS}
 _INTRODUCTION: Final = """Administer a high-availability cluster.
 
 \b
-From three empty machines to a service:
+From three empty machines, with ssh access as root, to a service:
   cluster create DEMO --hosts node1,node2,node3
   cluster group create WEB --template application address=192.0.2.50/24 program=/srv/web/run
   cluster group start WEB
@@ -183,14 +185,22 @@ def run(args: Sequence[str]) -> int:
         message = masked_text(problem.format_message().replace("\n\t", " "))  # click lists choices on separate lines.
         if isinstance(problem, click.NoSuchOption) and problem.option_name in ("--yes", "-y"):
             message = f"No such option '{problem.option_name}'. This syntax never asks; a risky change needs --force."
-        print_failure(f"{message}{'' if message.endswith(('.', '?', ')')) else '.'} See '{name} --help'.")
-        return ExitCode.USAGE
+        return _refuse(f"{message}{'' if message.endswith(('.', '?', ')')) else '.'} See '{name} --help'.", words)
     except UsageError as problem:
-        print_failure(f"{problem} See '{name} --help'.")
-        return ExitCode.USAGE
+        return _refuse(f"{problem} See '{name} --help'.", words)
     except click.Abort:
         streams.print_error("Interrupted. A change that was already accepted continues.")
         return ExitCode.INTERRUPTED
+
+
+def _refuse(message: str, words: Sequence[str]) -> ExitCode:
+    """Print a usage error, also as data if the line, which could not be parsed, seems to ask for that."""
+    report = Report(code="bad-syntax", status=execution.BAD_SYNTAX, message=message)
+    if asked := re.search(r"(?:^|\0)(?:-o\0?|--output[=\0])(json|yaml)(?:\0|$)", "\0".join(words)):
+        formatter = render.as_json if asked[1] == "json" else execution.as_yaml
+        print(formatter(execution.outcome_data(report)))
+    print_failure(message)
+    return ExitCode.USAGE
 
 
 def _with_timeout_option(words: Sequence[str]) -> list[str]:

@@ -15,7 +15,7 @@ from cluster_cli.commands.kinds import (
 )
 from cluster_cli.output import overview, terminal
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_UNHEALTHY, CommandFailed, Session
+from cluster_cli.session import STATUS_UNHEALTHY, CommandFailed, Session, UsageError
 
 FULL_LINES_MAX: Final = 5_000
 """How many groups and problems ``--full`` requests."""
@@ -25,14 +25,20 @@ FULL_LINES_MAX: Final = 5_000
 @argument("group", GROUP, required=False)
 @flag("--full", "Show everything, instead of what fits one screen.")
 @flag("--check", "Exit with code 3 unless the health is ok.")
-def status(session: Session, group: str | None, full: bool, check: bool) -> Screen:
+@flag("--check-online", "Exit with code 3 unless the group is online. A stopped group passes --check.")
+@flag("--quiet", "Print nothing.", "-q")
+def status(session: Session, group: str | None, full: bool, check: bool, check_online: bool, quiet: bool) -> Screen:
     """Show the health of the cluster or of one group.
 
     The overview has the quorum, the nodes, the groups with their addresses, replication, and the problems with their
     next steps. The worst come first. On a terminal, it fits one screen.
     """
+    if check_online and not group:
+        raise UsageError("Name the group that must be online.")
     screen = of_group(session, group) if group else _of_cluster(session, full=full)
-    return replace(screen, status=STATUS_UNHEALTHY) if check and screen.data["health"] != "ok" else screen
+    if (check and screen.data["health"] != "ok") or (check_online and screen.data["observed"] != "Online"):
+        screen = replace(screen, status=STATUS_UNHEALTHY)
+    return replace(screen, text="") if quiet else screen
 
 
 def _of_cluster(session: Session, *, full: bool) -> Screen:

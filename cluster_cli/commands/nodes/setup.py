@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc import api
+from clussvc.model.messages import Message, Suggestion
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, together
 from cluster_cli.commands.kinds import (
@@ -37,7 +38,11 @@ _THIS_MACHINE: Final = together(
 @option(
     "--profile", Word("profile"), "The timing profile (auto, fast, lan, vm, wan, cloud), or a lease such as 1500ms."
 )
-@option("--quorum", Word("quorum"), "majority, local, or the path of a quorum disk. --force overwrites that disk.")
+@option(
+    "--quorum",
+    Word("quorum"),
+    "majority (the default), local, or the path of a quorum disk. --force overwrites that disk.",
+)
 @option("--max-log-size", Amount("size", "KiB"), "The maximum size of the Raft log on a quorum disk.")
 def create(
     session: Session,
@@ -63,8 +68,9 @@ def create(
         session.target = name
         return provisioning.create(session, name, split_list(hosts), port, profile, quorum, disk)
     machine = _machine(session, address, node, port)
-    common.service_program(["create", "--cluster", name, *machine, *_arguments(profile=profile, quorum=quorum), *disk])
-    return common.done(f"Setup is complete for {name[:40]}.")
+    # cluster.exe chooses a shared disk, or else a local quorum, which no other node can join.
+    settings = _arguments(profile=profile, quorum=quorum or "majority" * session.linux)
+    return _set_up(session, ["create", "--cluster", name, *machine, *settings, *disk], name[:40])
 
 
 @change("join", local=True)
@@ -75,10 +81,13 @@ def join(session: Session, token: str, address: Sequence[str], node: str | None,
 
     'cluster node add' on a node prints the TOKEN; - reads it from standard input. Start the service afterwards.
     """
-    common.service_program(
-        ["join", token, *_arguments(cluster=session.target), *_machine(session, address, node, port)]
-    )
-    return common.done("Setup is complete for this machine.")
+    arguments = ["join", token, *_arguments(cluster=session.target), *_machine(session, address, node, port)]
+    return _set_up(session, arguments, "this machine")
+
+
+def _set_up(session: Session, arguments: Sequence[str], subject: str) -> Screen:
+    lines = common.service_program(arguments, quiet=session.linux, own_code=session.linux)
+    return common.done("\n".join(lines) or f"Setup is complete for {subject}.")
 
 
 def _machine(session: Session, addresses: Sequence[str], node: str | None, port: str | None) -> list[str]:
@@ -118,4 +127,7 @@ def join_tokens(session: Session, nodes: Sequence[str], valid_s: int | None) -> 
         else:
             command = f"cluster /join:{token}{name and f' /node:{name}'} /ipaddr:ITS-ADDRESS"
         lines += [f"On {name or 'the new machine'}, within {within}:", f"  {command}"]
+    if session.call(api.cluster.quorum())["type"] == "Local Quorum":
+        template = "No node can join while the cluster has a local quorum. First run: {command}"
+        session.advise(Message(template, command=Suggestion("quorum set majority")))
     return Screen(text="\n".join(lines), data=created)
