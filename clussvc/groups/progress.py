@@ -16,7 +16,8 @@ applied the change can therefore be queried, at any time and any number of times
 | cluster stop | no node that is up owns a group | a node is up and not stopping |
 
 A restart or failover may follow a failure immediately, so a failure counts only after it has lasted for
-``FAILURE_STANDS_MS``. The caller measures that time.
+``FAILURE_STANDS_MS``. The caller measures that time. A start has also failed while it only waits for a retry, because
+the retries of a resource that can run nowhere take many minutes.
 """
 
 from __future__ import annotations
@@ -27,17 +28,22 @@ from enum import Enum, unique
 
 from clussvc.constraints.availability import may_be_running, stopping_dependents
 from clussvc.constraints.dependencies import closure, instances_or_self, is_wanted
+from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.owner.deleted import predecessor
 from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summary, resource_summary
 from clussvc.groups.reporting.waits import is_unplaceable, stranded_reason, wait_of
 from clussvc.model.config import Config, Group, Node, Resource
-from clussvc.model.resources.failures import IGNORED_FAILURE, failed_operation, root_cause
+from clussvc.model.resources.failures import IGNORED_FAILURE, RESTART_DUE, failed_operation, root_cause
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
 from clussvc.resources.alternatives import is_idle
+from clussvc.resources.dependency import graph_of, providers_closure
+from clussvc.resources.restart_policy import RESTART_BACKOFF_MS
 
 FAILURE_STANDS_MS = 1_500
+_QUICK_RESTARTS = sum(delay_ms < FAILURE_STANDS_MS for delay_ms in RESTART_BACKOFF_MS)
+"""How many consecutive restarts follow too soon for the failure to count."""
 
 
 @unique
@@ -92,12 +98,10 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
     if operation is Operation.GROUP_OFFLINE:
         stage = Stage.DONE if status.state is GroupState.OFFLINE else Stage.PENDING
     else:
-        stage = _online_stage(status)
+        stage = _online_stage(config, status)
     if stage is Stage.DONE:
         return Progress(stage=stage, why=f"Group '{group.name}' on {status.node} is {status.state.value}.")
-    failed = [
-        f"{one.name} ({root_cause(reason)})" if (reason := detail_of(one, view)) else one.name for one in status.failed
-    ]
+    failed = [_with_cause(resource, view) for resource in _failed_resources(config, status)]
     if failed:
         reason = f"Group '{group.name}' on {status.node} has failed resources: {', '.join(failed)}."
     elif status.moving:
@@ -138,14 +142,61 @@ def _held_by_constraint(config: Config, group: Group, *, starting: bool) -> Prog
     return Progress(stage=Stage.PENDING, why=why, waits_for=f"another group ({waits[0].because})")
 
 
-def _online_stage(status: GroupSummary) -> Stage:
+def _online_stage(config: Config, status: GroupSummary) -> Stage:
     """Return DONE once all wanted resources are online on the intended node, else PENDING or FAILED."""
     due = any(each.restarting or IGNORED_FAILURE in each.warnings for each in status.resources)
+    retried = [resource for resource in status.resources if _waits_for_retry(config, resource)]
+    if retried and not due and all(resource in retried for resource in status.pending):
+        return Stage.FAILED
     if status.moving or status.pending or due:
         return Stage.PENDING
     if status.failed:
         return Stage.FAILED
     return Stage.DONE if status.halted or status.online >= status.wanted else Stage.PENDING
+
+
+def _waits_for_retry(config: Config, resource: Resource) -> bool:
+    """Return whether a resource has failed and waits for a restart, or for a failover to a node where it failed too."""
+    if not resource.failures:
+        return False
+    group = config.groups[resource.group]
+    counts = {failure.node: failure.count for failure in resource.failures if not failure.recovered}
+    if group.owned is None or group.owned not in counts or group.move is not None:
+        return False
+    if group.failover is not None:
+        untried = (node for node in config.nodes if node not in counts and check_can_own(config, group, node) is None)
+        return group.failover.resource == resource.id and next(untried, None) is None
+    # An administrator who has raised RestartThreshold expects the slow restarts to be awaited too.
+    is_expected = resource.restart_threshold > _QUICK_RESTARTS and counts[group.owned] <= resource.restart_threshold
+    return resource.detail.startswith(RESTART_DUE) and not is_expected
+
+
+def _failed_resources(config: Config, status: GroupSummary) -> list[Resource]:
+    return [*status.failed, *(resource for resource in status.pending if _waits_for_retry(config, resource))]
+
+
+def _with_cause(resource: Resource, view: LiveView) -> str:
+    detail = detail_of(resource, view)
+    return f"{resource.name} ({root_cause(detail)})" if detail else resource.name
+
+
+def _failed_start(config: Config, view: LiveView, resource: Resource) -> Progress | None:
+    """Return the failure of a start that waits for a retry or for a failed provider, or None."""
+    for member in resource_instances(config, resource) or (resource,):
+        status = group_summary(config, config.groups[member.group])
+        if _waits_for_retry(config, member):
+            why = f"Resource '{member.name}' on {status.node} has failed ({root_cause(detail_of(member, view))})."
+            return Progress(stage=Stage.FAILED, why=why)
+        if member.state is not ResourceState.OFFLINE or _online_stage(config, status) is not Stage.FAILED:
+            continue
+        providers = providers_closure(graph_of(config.resources_of(member.group)), (member.id,))
+        # A start clears the failure records at once, while the state stays Failed until the owner reports.
+        recent = (other for other in _failed_resources(config, status) if other.failures)
+        failed = [_with_cause(other, view) for other in recent if other.id in providers]
+        if failed:
+            why = f"Resource '{member.name}' on {status.node} depends on failed resources: {', '.join(failed)}."
+            return Progress(stage=Stage.FAILED, why=why)
+    return None
 
 
 def _group_waits_for(status: GroupSummary) -> str:
@@ -180,6 +231,8 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
         return held
     if (state == ResourceState.FAILED.value or is_idle(resource)) and not status.moving:
         return Progress(stage=Stage.FAILED, why=reason)
+    if wanted is ResourceState.ONLINE and (failure := _failed_start(config, view, resource)):
+        return failure
     group = config.groups[resource.group].name
     waits_for = (
         f"group {group} to get an owner" if status.moving else f"{status.node} to report that it is {wanted.value}"

@@ -28,7 +28,7 @@ from dataclasses import dataclass, field
 
 from clussvc.model.config import Resource
 from clussvc.model.monitor_messages import ResourceReported
-from clussvc.model.resources.failures import root_cause
+from clussvc.model.resources.failures import RESTART_DUE, root_cause
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources import check_policy, restart_policy
 from clussvc.resources.alternatives import IDLE_DETAIL
@@ -138,7 +138,7 @@ class LocalResource:
         if self.check_failure and (self.start_at_ms is not None or self.state is ResourceState.ONLINE_PENDING):
             return ResourceState.FAILED, self.check_failure.detail
         if self.state is ResourceState.OFFLINE and self.start_at_ms is not None:
-            return ResourceState.ONLINE_PENDING, f"it failed and is about to be restarted: {self.last_failure}"
+            return ResourceState.ONLINE_PENDING, f"{RESTART_DUE}{self.last_failure}"
         return self.state, self.detail if self.state is ResourceState.FAILED else ""
 
     def begin_online(self, epoch: int) -> None:

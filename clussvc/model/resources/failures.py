@@ -17,6 +17,9 @@ FAILS_ALONE: Final = "it is new or changed and has not run yet, so its failure c
 REPLACED: Final = "its group stays as long as another alternative works"
 """Part of the restart decision for a failed alternative in an "or" dependency."""
 
+RESTART_DUE: Final = "it failed and is about to be restarted: "
+"""The prefix of the detail of a resource that is Online Pending only because of the restart backoff."""
+
 NO_INTERFACE_IN_SUBNET: Final = "has an address in the subnet of"
 NOT_IN_SUBNET: Final = "this node is not in the subnet"
 """Parts of the errors of an address whose subnet the node lacks. Monitors and readiness checks report only texts."""
@@ -29,7 +32,7 @@ _OPERATIONS: Final = (
     ("terminate did not return", "stop"),
 )
 _WRAPPER: Final = re.compile(
-    r"(?:online|resume) failed: |it could not be terminated: |it failed and is about to be restarted: "
+    rf"(?:online|resume) failed: |it could not be terminated: |{RESTART_DUE}"
     r"|\w+ of the script failed: |(?:RuntimeError|Exception): "
 )
 _POLICY: Final = re.compile(r" \((?:\d+ of \d+ restarts used|its RestartAction is 0)[^()]*\)$")
@@ -54,7 +57,7 @@ class NodeFailure:
 
 def failed_operation(detail: str) -> str:
     """Return the operation in which a failure occurred: start, resume, stop, or monitor for a running resource."""
-    detail = detail.removeprefix("it failed and is about to be restarted: ")
+    detail = detail.removeprefix(RESTART_DUE)
     return next((operation for prefix, operation in _OPERATIONS if detail.startswith(prefix)), "monitor")
 
 

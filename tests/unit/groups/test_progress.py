@@ -9,6 +9,7 @@ import pytest
 from clussvc.groups.progress import Operation, Stage, of_all, of_group, of_node, of_quorum, of_resource
 from clussvc.model.config import FailoverRequest, Move
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, LocalResourceView
 from tests.unit.groups.samples import cluster, group, node, resource
@@ -175,3 +176,65 @@ def test_combined_stage_is_pending_while_any_operation_is_pending():
     found = [of_group(config, VIEW, each, ONLINE) for each in (sql, web)]
 
     assert [of_all(found), of_all(found[:1]), of_all([])] == [PENDING, FAILED, DONE]
+
+
+CAUSE = "online failed: no licence"
+PAUSED = f"it failed and is about to be restarted: {CAUSE}"
+
+
+def failed_on(*nodes, count=4, recovered=False):
+    return tuple(
+        NodeFailure(node=NodeId(number), detail=CAUSE, first_ms=0, last_ms=0, count=count, recovered=recovered)
+        for number in nodes
+    )
+
+
+@pytest.mark.parametrize(
+    ("fields", "its", "stage"),
+    [
+        ({"failover": REQUEST}, app("Failed", detail=CAUSE, failures=failed_on(1, 2)), FAILED),
+        ({"failover": REQUEST}, app("Failed", detail=CAUSE, failures=failed_on(1)), PENDING),
+        ({"failover": REQUEST}, app("Failed", failures=failed_on(2, recovered=True) + failed_on(1)), PENDING),
+        ({"failover": REQUEST, "move": TO_TWO}, app("Failed", detail=CAUSE, failures=failed_on(1, 2)), PENDING),
+        ({}, app("Online Pending", detail=PAUSED, failures=failed_on(1)), FAILED),
+        ({}, app("Online Pending", detail=PAUSED, failures=failed_on(1, count=1)), FAILED),
+        ({}, app("Online Pending", detail=PAUSED), PENDING),
+        ({}, app("Online Pending", detail=PAUSED, failures=failed_on(1, count=7), restart_threshold=20), PENDING),
+        ({}, app("Online Pending", detail=PAUSED, failures=failed_on(1, count=21), restart_threshold=20), FAILED),
+        ({}, app("Online Pending", failures=failed_on(1, 2)), PENDING),
+    ],
+    ids=[
+        "failed on every node",
+        "a node is left",
+        "a node failed only in the past",
+        "moving",
+        "restart backoff",
+        "backoff from an earlier start",
+        "just started again",
+        "within a raised threshold",
+        "beyond a raised threshold",
+        "another attempt is running",
+    ],
+)
+def test_a_start_has_failed_while_it_only_waits_for_a_retry(fields, its, stage):
+    sql = group("SQL", 1, **fields)
+    dependent = resource("SITE", "SQL", state=ResourceState.OFFLINE, depends_on=(its.id,))
+    config = cluster(node(1), node(2), node(3, up=False), sql, its, dependent)
+    results = [of_group(config, VIEW, sql, operation) for operation in (ONLINE, MOVE)]
+    results += [of_resource(config, VIEW, one, Operation.RESOURCE_ONLINE) for one in (its, dependent)]
+
+    assert [progress.stage for progress in results] == [stage] * 4
+    assert stage is PENDING or all("(no licence)" in progress.why for progress in results)
+    assert of_group(config, VIEW, sql, OFFLINE).stage is PENDING
+
+
+@pytest.mark.parametrize(
+    ("depends_on", "failures", "stage"),
+    [(("APP",), failed_on(1), FAILED), ((), failed_on(1), PENDING), (("APP",), (), PENDING)],
+    ids=["provider", "unrelated", "just started again"],
+)
+def test_the_start_of_a_resource_fails_with_its_provider(depends_on, failures, stage):
+    site = resource("SITE", "SQL", state=ResourceState.OFFLINE, depends_on=depends_on)
+    config = cluster(group("SQL", 1), app("Failed", failures=failures), site)
+
+    assert of_resource(config, VIEW, site, Operation.RESOURCE_ONLINE).stage is stage
