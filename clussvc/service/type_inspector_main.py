@@ -37,6 +37,7 @@ from clussvc.resources.sdk.validation import (
 from clussvc.resources.types.base import is_built_in
 from clussvc.resources.types.catalogue import TypeCatalogue, package_declarations
 from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
+from clussvc.resources.types.needs import checking_all_paths
 from clussvc.service.priority import reset_priority
 
 T = TypeVar("T")
@@ -72,7 +73,8 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
         return {"found": _claims(question["resources"])}
     if question["ask"] == "drill":
         known: dict[Hashable, Readiness] = {}
-        return {"found": [_validate(known, *each) for each in question["resources"]]}
+        with checking_all_paths() if question.get("all_paths") else contextlib.nullcontext():
+            return {"found": [_validate(known, *each) for each in question["resources"]]}
     if question["ask"] == "obstacles":
         return {"found": [_suspension_obstacle(*each) for each in question["resources"]]}
     return _answer_about_type(question)

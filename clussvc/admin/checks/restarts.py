@@ -19,7 +19,7 @@ def restart_cautions(access: ClusterAccess, before: Config, after: Config) -> It
     """Warn about the resources that the change restarts although they fail the readiness check on their owner.
 
     The check is meant for a node on which the resource does not run. A problem therefore makes the restart risky only
-    if another node reports it too.
+    if another node reports it too. The owner has the group's disks, so programs and files are checked on any path.
     """
     restarted = [
         each

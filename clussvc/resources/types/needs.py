@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import grp
 import os
 import pwd
 import shutil
 import socket
+import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
@@ -19,6 +21,9 @@ __all__ = ["may_come_with_a_disk", "missing", "package_hint"]
 
 _SYSTEM_PREFIXES: Final = ("/usr/", "/bin/", "/sbin/", "/lib", "/etc/")
 _VOLATILE_PREFIXES: Final = ("/proc/", "/sys/", "/dev/", "/run/", "/var/run/", "/tmp/")  # noqa: S108 -- nothing is made there
+
+_all_paths = threading.Event()
+"""Set within :func:`checking_all_paths`. The entry point ``ready`` has no argument for it, and runs in a thread."""
 
 
 def missing(
@@ -34,15 +39,11 @@ def missing(
 
     ``ports`` are TCP ports that must be free at ``address``, which the node need not have yet, or by default at all
     addresses. Programs and files outside the system directories are not checked, since they may be on a disk of the
-    group.
+    group, except before a restart.
     """
     return (
         *(f"there is no program {name} on this node" for name in programs if not _has_program(name)),
-        *(
-            f"there is no file {path} on this node"
-            for path in files
-            if _is_system_path(path) and not os.path.exists(path)
-        ),
+        *(f"there is no file {path} on this node" for path in files if _is_checked(path) and not os.path.exists(path)),
         *_unknown("user", users, pwd.getpwnam),
         *_unknown("user group", groups, grp.getgrnam),
         *(_describe_taken(port, address) for port in ports if _is_taken(port, address)),
@@ -58,12 +59,22 @@ def may_come_with_a_disk(path: str) -> bool:
     )
 
 
-def _is_system_path(path: str) -> bool:
-    return path.startswith(_SYSTEM_PREFIXES)
+@contextlib.contextmanager
+def checking_all_paths() -> Iterator[None]:
+    """Make :func:`missing` check every absolute path. This is for a running resource, whose disks are mounted."""
+    _all_paths.set()
+    try:
+        yield
+    finally:
+        _all_paths.clear()
+
+
+def _is_checked(path: str) -> bool:
+    return path.startswith("/" if _all_paths.is_set() else _SYSTEM_PREFIXES)
 
 
 def _has_program(name: str) -> bool:
-    if "/" in name and not _is_system_path(name):
+    if "/" in name and not _is_checked(name):
         return True
     return shutil.which(name) is not None
 

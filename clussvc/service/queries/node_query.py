@@ -291,7 +291,8 @@ class NodeQueries:
             and each.group in (question["groups"] or config.groups)
         ]
         found = self._inspector.validate(
-            [(each.type, readiness_values(config, each, me), each.id in runs) for each in asked]
+            [(each.type, readiness_values(config, each, me), each.id in runs) for each in asked],
+            all_paths="restarting" in question,
         )
         unused = idle_if_owned(config, me, {each.id: one[0] for each, one in zip(asked, found, strict=True)})
         found = [one for each, one in zip(asked, found, strict=True) if each.id not in unused]

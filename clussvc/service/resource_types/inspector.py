@@ -190,12 +190,13 @@ class TypeInspector:
         return found
 
     def validate(
-        self, questions: Sequence[tuple[str, Mapping[str, PropertyValue], bool]]
+        self, questions: Sequence[tuple[str, Mapping[str, PropertyValue], bool]], *, all_paths: bool = False
     ) -> list[tuple[list[str], str]]:
         """Return the problems and the fingerprint of each resource on this node, for ``cluster validate``.
 
         Each question holds the type, the private properties, and whether the resource runs on this node. A running
-        resource is reported without problems, although its port is in use.
+        resource is reported without problems, although its port is in use. With ``all_paths``, programs and files are
+        also checked if they could be on a disk of the group.
         """
         found: list[tuple[list[str], str]] = []
         for at in range(0, len(questions), BATCH_SIZE):
@@ -203,7 +204,8 @@ class TypeInspector:
                 [name, codec.to_plain(dict(values)), runs] for name, values, runs in questions[at : at + BATCH_SIZE]
             ]
             with self._lock:
-                found += self._request({"ask": "drill", "resources": some}, 2 * REPLY_TIMEOUT_S)["found"]
+                request = {"ask": "drill", "resources": some, "all_paths": all_paths}
+                found += self._request(request, 2 * REPLY_TIMEOUT_S)["found"]
         return found
 
     def suspension_obstacles(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[str]:

@@ -1,17 +1,21 @@
 """Node queries between two nodes without a network: clock offsets, long logs, and gaps in the history."""
 
+import contextlib
 import time
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
+from clussvc.admin.client import connect
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
+from clussvc.admin.server import AdminServer
 from clussvc.model.records import GAP, HistoryEntry, Record
 from clussvc.model.service_log.lines import parse_log_lines, stamp
 from clussvc.model.view import Channel, LinkFault
 from clussvc.service.queries import node_query
+from clussvc.service.resource_types.inspector import TypeInspector
 from tests.cli.fake_access import FakeAccess
 
 HOUR_MS = 3_600_000
@@ -91,3 +95,20 @@ def test_validation_suspects_the_mtu_if_only_heartbeats_arrive(nodes, monkeypatc
     (network,) = (finding for finding in found if finding["area"] == "networks")
     assert network["level"] == "fail" and "NODE2" in network["text"] and "MTU" in network["remedy"]
     assert "earlier release" not in str(found)
+
+
+@pytest.mark.parametrize(("program", "is_missing"), [("/no/such", True), ("./relative", False), ("/bin/sh", False)])
+def test_a_restart_checks_programs_that_might_be_on_a_disk(tmp_path, program, is_missing):
+    """The disks of a running resource are mounted. Before a move they are not, so the program may yet appear."""
+    access = FakeAccess()
+    with AdminServer(access, tmp_path / "s"), connect(socket_path=str(tmp_path / "s")) as client:
+        command_line = {"name": "CommandLine", "text": program, "parts": [], "format": None}
+        client.change("Group", "create", "G")
+        client.change("Resource", "create", "R", "Generic Application", "G", False, [], [command_line])
+    question = {"topic": "ready", "groups": []}
+    restart = {**question, "restarting": [access.config().resource_named("R").id]}
+
+    with contextlib.closing(TypeInspector()) as inspector:
+        queries = node_query.NodeQueries(access, SimpleNamespace(data=tmp_path), inspector, {})
+        assert ("R" in queries.inquire(restart, ["NODE1"])["NODE1"]["problems"]) is is_missing
+        assert not queries.inquire(question, ["NODE1"])["NODE1"]["problems"]
