@@ -10,6 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.api.requests import Change, Start
+from clussvc.operations import waits
 from cluster_cli import commands, history_time, impact, render
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
@@ -86,7 +87,8 @@ def _write(name: str | None, what: str, document: Any, text: str, session: Sessi
 def apply(session: Session, file: str, prune: bool) -> Screen:
     """Make the configuration match an exported file.
 
-    The FILE - is standard input. --dry-run shows the difference.
+    The FILE - is standard input. --dry-run shows the difference. With --wait or --timeout, the command waits for the
+    groups in which it starts resources, and fails if one does not come online.
     """
     from cluster_cli import documents
 
@@ -286,7 +288,28 @@ def _make_changes(
     if found["steps"] > 1 or not _make_at_once(session, at_once):
         _make_in_steps(session, in_steps)
     done = "The change was made."
-    return Screen(text=f"{text}\n\n{done}" if text else done, data=data)
+    screen = Screen(text=f"{text}\n\n{done}" if text else done, data=data)
+    started = _started_groups(found) if session.waits and session.timeout_s != 0 else []
+    if not started:
+        return screen
+    session.busy("Waiting for the groups to come online...")
+    outcome = waits.wait_for(session.cluster, "group online", started, session.timeout_s)
+    return common.with_outcome(*outcome, screen)
+
+
+def _started_groups(difference: Mapping[str, Any]) -> list[str]:
+    """Return the groups in which a change starts resources, and those that it wants online but cannot start."""
+    changed = {(value["kind"], value["object"]) for value in difference["values"]}
+    groups = []
+    for start in difference.get("impact", {}).get("starts", ()):
+        # The impact also has the starts of other groups that happen to be failing over. It names instances, as WEB#1.
+        objects = [("group", start["group"]), *(("resource", name) for name in start["resources"])]
+        if any((kind, name) in changed or (kind, name.rpartition("#")[0]) in changed for kind, name in objects):
+            groups.append(start["group"])
+    for value in difference["values"]:
+        if (value["kind"], value["name"]) == ("group", "PersistentState") and value["new"]:
+            groups.append(value["object"])
+    return list(dict.fromkeys(groups))
 
 
 def _make_at_once(session: Session, change: Change) -> bool:

@@ -265,7 +265,7 @@ CLUSTER = ObjectSpec(
             "Bring offline groups online where their services run, without a restart.",
             run=lambda session, line: commands.configuration.adopt(session, split_list(line.value)),
         ),
-        WAIT.of("shutdown", "startup", "rebalance", "adopt"),
+        WAIT.of("shutdown", "startup", "rebalance", "adopt", "apply", "restore", "undo"),
         action(
             "testnotification",
             "",

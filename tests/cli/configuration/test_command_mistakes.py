@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.states import NodePhase
+from cluster_cli.commands.administration.configuration import _started_groups
 from cluster_cli.commands.nodes import whole_cluster
 from cluster_cli.polling import describe_pending
 from cluster_cli.session import WaitState
@@ -238,3 +239,58 @@ def test_an_apply_names_the_secret_that_a_new_resource_lacks(run):
     applied = run("config apply c.yaml --force")
 
     assert "cluster resource set 'BGP Speaker' --secret-file Password=FILE" in applied.output, applied.output
+
+
+STARTING_FILE = """
+groups:
+  GOOD: {PersistentState: online, Resources: {FINE: {Type: Generic Application, Parameters: {CommandLine: /bin/a}}}}
+  WEB: {PersistentState: online, Resources: {APP: {Type: Generic Application, Parameters: {CommandLine: /bin/b}}}}
+"""
+
+
+@pytest.mark.parametrize(
+    ("option", "fault", "exit_code", "text"),
+    [
+        ("--wait", None, 0, "The change was made."),
+        ("--wait", "fails", 1, "APP (it was told to fail)"),
+        ("--timeout 1", "hangs", 8, "has not finished starting"),
+        ("--no-wait", "fails", 0, "The change was made."),
+        ("", "fails", 0, "The change was made."),
+    ],
+)
+def test_an_apply_waits_for_what_it_starts_if_asked(run, access, tmp_path, option, fault, exit_code, text):
+    (tmp_path / "c.yaml").write_text(STARTING_FILE)
+    run("group create GOOD")
+    run("group create WEB")
+    access.failing = {"APP"} if fault == "fails" else set()
+    access.hold = fault == "hangs"
+
+    applied = run(f"config apply c.yaml {option}")
+
+    assert (exit_code, True) == (applied.exit_code, text in applied.output), applied.output
+
+
+def test_an_apply_does_not_wait_for_a_group_that_it_does_not_start(run, access, tmp_path):
+    (tmp_path / "c.yaml").write_text(STARTING_FILE)
+    access.failing = {"APP"}
+    run("config apply c.yaml")
+    (tmp_path / "c.yaml").write_text(STARTING_FILE.replace("WEB: {", "WEB: {Description: shop, "))
+
+    assert 0 == run("config apply c.yaml --wait").exit_code
+
+
+def test_an_apply_fails_if_a_group_that_it_starts_is_blocked(run, tmp_path):
+    run("group create DB")
+    run("resource create SQL --group DB --type 'Generic Application' CommandLine=/bin/sql")
+    (tmp_path / "c.yaml").write_text(STARTING_FILE.replace("WEB: {", "WEB: {FirmDependencies: [DB], "))
+
+    applied = run("config apply c.yaml --wait")
+
+    assert (1, True) == (applied.exit_code, "'WEB' cannot start" in applied.output), applied.output
+
+
+def test_an_apply_does_not_wait_for_another_group_that_is_failing_over():
+    values = [{"kind": "resource", "object": "SITE", "name": "PersistentState", "new": 1}]
+    starts = [{"group": "OTHER", "resources": ["APP"]}, {"group": "WEB#1", "resources": ["SITE#1"]}]
+
+    assert ["WEB#1"] == _started_groups({"values": values, "impact": {"starts": starts}})
