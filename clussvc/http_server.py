@@ -25,6 +25,8 @@ PLAIN_TEXT: Final = "text/plain; charset=utf-8"
 ACCEPT_RETRY_S: Final = 0.1
 """Pause after a failed accept, for example when the process has no free descriptors or threads."""
 RECEIVE_BYTES: Final = 65_536
+LINGER_S: Final = 2.0
+"""How long the rest of a refused request is read and discarded."""
 _END_OF_HEAD: Final = re.compile(rb"\n\r?\n")
 
 
@@ -172,25 +174,28 @@ class HttpServer:
         except h11.RemoteProtocolError as error:
             too_large = error.error_status_hint in (413, 431)
             message = "The request is too large." if too_large else "The request is not valid HTTP."
-            response, close = self._refuse(error.error_status_hint, message), True
-        else:
-            target = head.target.decode()
-            with self._table.busy(slot):
-                response = self._handle(
-                    Request(
-                        method=method,
-                        target=target,
-                        headers=headers,
-                        body=body,
-                        client=slot.client,
-                        connection=connection,
-                    )
+            response = self._refuse(error.error_status_hint, message)
+            connection.settimeout(self._limits.send_s)
+            connection.sendall(_encode(parser, response, with_body=method != "HEAD", close=True))
+            _linger(connection)
+            return None
+        target = head.target.decode()
+        with self._table.busy(slot):
+            response = self._handle(
+                Request(
+                    method=method,
+                    target=target,
+                    headers=headers,
+                    body=body,
+                    client=slot.client,
+                    connection=connection,
                 )
-                if response.stream is not None:
-                    connection.settimeout(self._limits.send_s)
-                    _send_stream(connection, parser, response, response.stream)
-                    return None
-            close = response.close or not self._limits.keep_alive
+            )
+            if response.stream is not None:
+                connection.settimeout(self._limits.send_s)
+                _send_stream(connection, parser, response, response.stream)
+                return None
+        close = response.close or not self._limits.keep_alive
         connection.settimeout(self._limits.send_s)
         connection.sendall(_encode(parser, response, with_body=method != "HEAD", close=close))
         return parser.trailing_data[0] if parser.our_state is h11.DONE else None
@@ -203,6 +208,15 @@ def _receive(connection: socket.socket, timeout_s: float) -> bytes:
     if not (data := connection.recv(RECEIVE_BYTES)):
         raise EOFError
     return data
+
+
+def _linger(connection: socket.socket) -> None:
+    """Wait for the client to close. Closing with unread data resets the connection, which can discard the response."""
+    connection.shutdown(socket.SHUT_WR)
+    deadline_s = time.monotonic() + LINGER_S
+    with contextlib.suppress(EOFError, TimeoutError):
+        while True:
+            _receive(connection, deadline_s - time.monotonic())
 
 
 def _receive_head(connection: socket.socket, data: bytes, limits: Limits) -> bytes:

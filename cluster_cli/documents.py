@@ -101,6 +101,10 @@ def parse_yaml(text: str) -> dict[str, Any]:
     # The text is a Markdown code block. Blank out its fence to keep the line numbers.
     if fenced := _FENCED.fullmatch(text):
         text = "\n" * text.count("\n", 0, fenced.start("yaml")) + fenced["yaml"]
+    # Generators end a file with a separator, which starts an empty document.
+    head, separator, tail = text.rpartition("\n---")
+    if separator and all(line.lstrip()[:1] in ("", "#") for line in tail.splitlines()):
+        text = head + "\n"
     try:
         node = yaml.compose(text, Loader=_LOADER)
     except yaml.MarkedYAMLError as problem:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from difflib import get_close_matches
 from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
+from clussvc.api.requests import Query
 from clussvc.api.support.owners import Owner
 from clussvc.model.records import Selection
 from clussvc.model.user_input.notification import EVENTS
@@ -20,6 +21,8 @@ _SERVED: Final = ("group", "resource", "node", "network", "fence")
 EVENTS_SEARCHED: Final = 1_000
 """How many of the newest events are searched for a similar name."""
 
+Call = Callable[[Query[Any]], Any]
+
 
 def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool) -> None:
     """Report why no event has passed the filter.
@@ -29,8 +32,7 @@ def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool)
     strict = session.on_risk == "refuse"
     try:
         _check_period(session, only)
-        _check_kind(session, only.get("kind", ""))
-        _check_object(session, only.get("object", ""))
+        check_names(session.call, only.get("kind", ""), only.get("object", ""))
     except CommandFailed as mistake:
         # One may follow the events of an object that is yet to be created.
         if strict and not (follow and mistake.report.code == "object-not-found"):
@@ -40,8 +42,14 @@ def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool)
         else:
             session.note(str(mistake))
         return
-    if not follow and (remark := _remark(session, only) or ("No event matches." if strict else "")):
+    if not follow and (remark := _remark(session.call, only) or ("No event matches." if strict else "")):
         session.note(remark)
+
+
+def check_names(call: Call, kind: str, object_: str) -> None:
+    """Raise CommandFailed if a filter names a kind or an object that the cluster does not know."""
+    _check_kind(call, kind)
+    _check_object(call, object_)
 
 
 def _check_period(session: Session, only: Mapping[str, Any]) -> None:
@@ -51,8 +59,8 @@ def _check_period(session: Session, only: Mapping[str, Any]) -> None:
         raise CommandFailed(87, message, "bad-argument")
 
 
-def _check_kind(session: Session, kind: str) -> None:
-    if not kind or kind.casefold() in (*KINDS, *EVENTS) or _newest(session, kind=kind):
+def _check_kind(call: Call, kind: str) -> None:
+    if not kind or kind.casefold() in (*KINDS, *EVENTS) or _newest(call, kind=kind):
         return
     if near := closest_name(kind, (*KINDS, *EVENTS)):
         raise CommandFailed(87, f"There is no kind of event {kind!r}; did you mean {near!r}?", "bad-argument")
@@ -61,37 +69,37 @@ def _check_kind(session: Session, kind: str) -> None:
         raise CommandFailed(87, f"There is no kind of event {kind!r}; {remedy}.", "bad-argument")
 
 
-def _check_object(session: Session, name: str) -> None:
-    if not name or _newest(session, object=name):
+def _check_object(call: Call, name: str) -> None:
+    if not name or _newest(call, object=name):
         return
-    names = [each for served in _SERVED for each in _names(session, served)]
+    names = [each for served in _SERVED for each in _names(call, served)]
     if name.casefold() not in map(str.casefold, names):
-        near = _suggestion(name, [*names, *(each["object"] for each in _newest(session, EVENTS_SEARCHED))])
+        near = _suggestion(name, [*names, *(each["object"] for each in _newest(call, EVENTS_SEARCHED))])
         problem = f"Neither the configuration nor the event history has an object {name!r}"
         raise CommandFailed(87, f"{problem}{near or '; check the name.'}", "object-not-found")
 
 
-def _remark(session: Session, only: Mapping[str, Any]) -> str:
+def _remark(call: Call, only: Mapping[str, Any]) -> str:
     """Describe a filter that is valid but doubtful."""
-    if (who := only.get("who")) and not _newest(session, who=who):
-        near = _suggestion(who, filter(None, (each.get("who") for each in _newest(session, EVENTS_SEARCHED))))
+    if (who := only.get("who")) and not _newest(call, who=who):
+        near = _suggestion(who, filter(None, (each.get("who") for each in _newest(call, EVENTS_SEARCHED))))
         return f"The event history has no change by {who!r}{near or '.'}"
-    if (kind := only.get("kind")) and kind.casefold() not in (*KINDS, *EVENTS) and not _newest(session, kind=kind):
+    if (kind := only.get("kind")) and kind.casefold() not in (*KINDS, *EVENTS) and not _newest(call, kind=kind):
         return f"The event history has no event named {kind!r}{_suggestion(kind, EVENTS) or '.'}"
     if only.get("since_ms", 0) > time.time() * 1_000:
         return "The period begins in the future. Times are in UTC."
     return ""
 
 
-def _names(session: Session, served: str) -> list[str]:
+def _names(call: Call, served: str) -> list[str]:
     try:
-        return [each["name"] for each in session.call(Owner(served).status())]
+        return [each["name"] for each in call(Owner(served).status())]
     except CommandRefused:
         return []
 
 
-def _newest(session: Session, limit: int = 1, **only: Any) -> list[Mapping[str, Any]]:
-    return list(session.call(api.event_stream.newest(limit, only=Selection(**only)))["events"])
+def _newest(call: Call, limit: int = 1, **only: Any) -> list[Mapping[str, Any]]:
+    return list(call(api.event_stream.newest(limit, only=Selection(**only)))["events"])
 
 
 def _suggestion(typed: str, known: Iterable[str]) -> str:

@@ -9,14 +9,13 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from clussvc.api.support.arguments import DOCUMENT_LIST, DOCUMENT_TEXT, Assigned
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.resources.samba_settings import NAME_PATTERN
-
-if TYPE_CHECKING:
-    from clussvc.api.support.arguments import Assigned
 
 FREE_TEXT_LISTS: Final = frozenset({"Environment", "FurtherShares", "Scopes", "Services", "Settings", "Volumes"})
 """List properties whose items may contain commas."""
@@ -56,17 +55,22 @@ def takes_arguments(info: TypeDeclaration, known: PropertyInfo) -> bool:
     return known.kind == "S" and not info.package and _ARGUMENT_LISTS.fullmatch(known.name) is not None
 
 
-def as_declared(info: TypeDeclaration | None, name: str, value: object) -> object:
+def resolve_document_format(info: TypeDeclaration | None, one: Assigned) -> Assigned:
     """Convert a value of a document that is a list where a command line is declared, or one line where a list is."""
-    known = info.property_named(name) if info else None
+    if one.format not in (DOCUMENT_LIST, DOCUMENT_TEXT):
+        return one
+    is_list = one.format == DOCUMENT_LIST
+    one = replace(one, format="multistring" if is_list else "string")
+    known = info.property_named(one.name) if info else None
     if info is None or known is None or info.package:
-        return value
-    if isinstance(value, list | tuple) and len(value) > 1 and takes_arguments(info, known):
-        return shlex.join(map(str, value))
+        return one
+    # A single word stays as it is, because the Target of a health check may also be a URL.
+    if is_list and takes_arguments(info, known) and re.search(r"[\s'\"\\]", " ".join(one.parts)):
+        return replace(one, text=shlex.join(one.parts))
     items_have_commas = known.name in FREE_TEXT_LISTS or (info.name, known.name) in _ITEM_STARTS
-    if isinstance(value, str) and "," in value and known.kind == "M" and not items_have_commas:
-        return [item.strip() for item in value.split(",")]
-    return value
+    if not is_list and "," in one.text and known.kind == "M" and not items_have_commas:
+        return replace(one, parts=tuple(item.strip() for item in one.text.split(",")))
+    return one
 
 
 def how_to_quote(name: str) -> str:

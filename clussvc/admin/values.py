@@ -11,7 +11,7 @@ import re
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 
-from clussvc.admin.list_values import items_of
+from clussvc.admin.list_values import items_of, resolve_document_format
 from clussvc.api.support.arguments import Assigned
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
@@ -24,6 +24,8 @@ from clussvc.model.security.secrets import MASK, looks_secret, with_secrets_kept
 from clussvc.model.settings import parse_profile
 from clussvc.model.user_input import units
 from clussvc.model.user_input.channel_settings import HEADERS
+from clussvc.model.user_input.known_settings import FLAG_SETTINGS
+from clussvc.model.user_input.units import FLAGS
 
 _KINDS = {
     "dword": "D",
@@ -76,8 +78,6 @@ def _in_stored_unit(one: Assigned, quantity: units.Quantity) -> Assigned:
     return replace(one, text=quantity.stored(one.text)) if has_amount or is_unset else one
 
 
-FLAGS = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
-"""Accepted spellings of boolean values."""
 DESIRED_STATES = {"online": 1, "started": 1, "offline": 0, "stopped": 0}
 """Further spellings of PersistentState."""
 
@@ -110,7 +110,8 @@ def private_changes(
         name = _canonical_name(one.name, present, info)
         declared = info.property_named(name) if info else None
         try:
-            one = _in_stored_form(replace(one, name=name), info, changes.get(name, present.get(name)))
+            one = resolve_document_format(info, replace(one, name=name))
+            one = _in_stored_form(one, info, changes.get(name, present.get(name)))
             one = _as_declared(one, info, of_cluster=of_cluster)
         except ValueError as error:
             return reports.bad_property(owner, name, str(error))
@@ -133,6 +134,8 @@ def private_changes(
 
 def _as_declared(one: Assigned, info: TypeDeclaration | None, *, of_cluster: bool) -> Assigned:
     """Convert the durations, sizes and flags among the private properties. Raises ValueError."""
+    if of_cluster and one.name.casefold() in FLAG_SETTINGS:
+        return _as_flag(one, FLAGS)
     if info is None or (declared := info.property_named(one.name)) is None:
         return _in_stored_unit(one, units.SETTINGS.get(one.name.casefold(), units.PLAIN)) if of_cluster else one
     if declared.kind == "D" and declared.maximum == 1:

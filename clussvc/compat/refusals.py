@@ -176,6 +176,7 @@ SENTENCES: Final = {
     "number-out-of-range": "{name} is {value}; it must lie in {minimum}..{maximum}",
     "object-exists": "A {kind} named {name!r} already exists; choose another name.",
     "only-raft-log": "only a log among the nodes is begun anew",
+    "outside-range": "{number} is outside {allowed}",
     "owner-exists": "Node {node} is a possible owner of {resource!r} already; nothing needs to be done.",
     "owner-not-listed": (
         "Node {node} is no possible owner of {resource!r}; 'cluster res \"{resource}\" /listowners' lists them."

@@ -44,6 +44,7 @@ from clussvc.model.settings import (
     Timing,
     parse_profile,
 )
+from clussvc.model.user_input import units
 
 DWORD_MAX = 2**32 - 1
 ULONG_MAX = 2**64 - 1
@@ -62,6 +63,7 @@ StorageForm = Literal["plain", "flag", "optional", "signed", "delay", "profile"]
 StoredValue = int | bool | str | tuple[str, ...] | Timing | None
 """The value of a common property as the configuration stores it."""
 
+_UNIT_NAMES = {"ms": " milliseconds", "s": " seconds", "min": " minutes", "h": " hours"}
 _NUMBER = re.compile(r"[+-]?(?:0[xX][0-9a-fA-F]{1,16}|[0-9]{1,20})")
 
 
@@ -717,16 +719,26 @@ def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValu
     if definition.form == "signed":
         number = number - 2**32 if number >= 2**31 else number
     elif number < -1:
-        return BadValue(reason=f"{number} is outside {_range_of(definition)}")
+        return _outside_range(definition, number)
     else:
         number %= 2**32
     if definition.form == "optional" and number == DWORD_MAX:
         return None
     if not definition.minimum <= number <= definition.maximum and number not in definition.also:
-        # The refusals of levels 0 and 1 are frozen.
-        unit = " seconds" if definition.level >= 2 and definition.attribute.endswith("_s") else ""
-        return BadValue(reason=f"{number} is outside {_range_of(definition)}{unit}")
+        if definition.level >= 2 and definition.attribute.endswith("_s"):  # Its released refusal has the unit.
+            return BadValue(reason=f"{number} is outside {_range_of(definition)}{_UNIT_NAMES['s']}")
+        return _outside_range(definition, number)
     return bool(number) if definition.form == "flag" else number
+
+
+def _outside_range(definition: PropertyDef, number: int) -> BadValue:
+    unit = _UNIT_NAMES.get(units.COMMON.get(definition.name.casefold(), units.PLAIN).unit, "")
+    allowed = _range_of(definition)
+    return BadValue(
+        reason=Message(
+            "{number} is outside {allowed}{unit}", "outside-range", number=number, allowed=allowed, unit=unit
+        )
+    )
 
 
 def _convert_delay(definition: PropertyDef, value: PropertyValue) -> int | BadValue:

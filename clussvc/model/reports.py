@@ -15,6 +15,7 @@ from enum import Enum, unique
 from typing import TYPE_CHECKING, Any
 
 from clussvc.model.messages import Flag, Listed, Message, Suggestion, fields_of, message_from_plain, message_to_plain
+from clussvc.model.user_input.spelling import closest_name
 
 if TYPE_CHECKING:
     from clussvc.model.voting.witness import WitnessTie
@@ -232,15 +233,25 @@ def bad_property(owner: str, name: str, reason: str) -> Report:
 
 def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
     """A common property of that name does not exist."""
+    names = list(known)
+    if meant := closest_name(name, names):
+        remedy = Message("Did you mean {meant!r}?", meant=meant)
+    else:
+        remedy = Message(
+            "It has: {known}. A private property goes under Parameters in a file, to set_private in the API, and with"
+            " {option} in a command.",
+            known=_listed(names),
+            option=Flag("private"),
+        )
     return Report.of(
         "unknown-property",
         87,
-        "{owner} has no common property {name!r}; it has: {known}. Use {option} for private properties.",
+        "There is no common property {name!r} of {owner}. {remedy}",
         "unknown-property",
         owner=owner,
         name=name,
-        known=_listed(known),
-        option=Flag("private"),
+        known=_listed(names),
+        remedy=remedy,
     )
 
 
@@ -669,13 +680,14 @@ def bad_argument(template: str, message_id: str = "", /, **fields: object) -> Re
     return Report(code="bad-argument", status=87, message=message)
 
 
-def access_denied(who: str, needed: str) -> Report:
+def access_denied(who: str, needed: str, credential: str = "certificate") -> Report:
     """The caller's role does not permit the operation."""
     return Report.of(
         "access-denied",
         5,
-        "{who} is not permitted to do this; it needs the role {needed}. Ask an administrator for a certificate with"
-        " that role.",
+        "{who} is not permitted to do this; it needs the role {needed}. Ask an administrator for a {credential}"
+        " with that role.",
+        credential=credential,
         who=who,
         needed=needed,
     )

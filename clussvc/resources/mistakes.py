@@ -94,9 +94,14 @@ def _implausible_durations(resource: Resource, info: TypeDeclaration | None) -> 
         if is_wait and info and info.unit_of(known) == "ms":
             values[known.name] = resource.private.get(known.name), 1_000
     for name, (value, limit_ms) in values.items():
-        if isinstance(value, int) and 0 < value < limit_ms:
+        if isinstance(value, int) and (0 < value < limit_ms or _is_round_only_in_seconds(value)):
             reason = f"it is in milliseconds; for {value} seconds write {value}s"
             yield SettingProblem(name=name, reason=reason, certain=False)
+
+
+def _is_round_only_in_seconds(number: int) -> bool:
+    """Return whether a number such as 3600 or 86400 is a multiple of 5 minutes in seconds, but odd in milliseconds."""
+    return number > 1_000 and number % 300 == 0 and number % 500 != 0
 
 
 def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:

@@ -20,6 +20,7 @@ from cluster_cli.http_api import events, openapi, wsgi
 from cluster_cli.http_api.callers import Client, Service
 from cluster_cli.http_api.errors import STATUSES, ApiError, bad_argument, from_service
 from cluster_cli.http_api.routes import Arguments, Route, routes
+from cluster_cli.session import CommandFailed
 
 KEY_IGNORED: Final = "This request is not a change, so its Idempotency-Key was ignored. Repeating it runs it again."
 _CODES_OF_ROUTER: Final = {404: "route-not-found", 405: "method-not-allowed"}
@@ -120,7 +121,7 @@ def _as_error(problem: Exception) -> ApiError:
     match problem:
         case ApiError():
             return problem
-        case CommandRefused() | ClusterError():
+        case CommandRefused() | CommandFailed() | ClusterError():
             return from_service(problem)
         case TimeoutError():
             return ApiError(429, "too-many-requests", f"{STATUSES[429]} Try again, or use another node.")

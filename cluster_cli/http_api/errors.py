@@ -7,6 +7,7 @@ from typing import Any, Final, TypedDict
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import fields_of
+from cluster_cli.session import CommandFailed
 
 STATUSES: Final = {
     400: "The request is malformed, or an argument is invalid.",
@@ -62,9 +63,9 @@ def bad_argument(message: str) -> ApiError:
     return ApiError(400, "bad-argument", message)
 
 
-def from_service(problem: CommandRefused | ClusterError) -> ApiError:
+def from_service(problem: CommandRefused | CommandFailed | ClusterError) -> ApiError:
     """Return the error for a refusal of the service, or for a failure to reach it."""
-    report = problem.report if isinstance(problem, CommandRefused) else problem
+    report = problem if isinstance(problem, ClusterError) else problem.report
     return ApiError(_status_of(report.code), report.code, report.message)
 
 

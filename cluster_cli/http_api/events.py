@@ -18,6 +18,7 @@ from clussvc.admin.client import ClusterClient, CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Selection
 from cluster_cli.console.slots import Slots
+from cluster_cli.event_filters import check_names
 from cluster_cli.http_api.callers import Client, Service
 from cluster_cli.http_api.errors import from_service
 from cluster_cli.http_api.routes import BASE, converted
@@ -34,7 +35,7 @@ class StreamParameters(msgspec.Struct, forbid_unknown_fields=True):
     after: Annotated[
         int, msgspec.Meta(ge=-1, lt=2**53, description="A cursor; 0 for all events, -1 for new ones.")
     ] = -1
-    object: Annotated[str, msgspec.Meta(description="Only events about this object.")] = ""
+    object: Annotated[str, msgspec.Meta(min_length=1, description="Only events about this object.")] | None = None
     kind: Annotated[str, msgspec.Meta(description="A kind of object, or an event name such as group.moved.")] = ""
 
 
@@ -51,18 +52,22 @@ class EventStream:
         given = dict(request.params)
         if last_id := request.get_header("Last-Event-ID"):
             given["after"] = last_id
-        stream = self._stream(client, converted(given, StreamParameters, "events", strict=False))
+        wanted = converted(given, StreamParameters, "events", strict=False)
+        stream = self._stream(client, wanted, resumes=bool(last_id))
         next(stream)
         response.content_type = "text/event-stream"
         response.stream = stream
 
-    def _stream(self, client: Client, wanted: StreamParameters) -> Generator[bytes, None, None]:
+    def _stream(self, client: Client, wanted: StreamParameters, *, resumes: bool) -> Generator[bytes, None, None]:
         """Yield nothing once the stream is open, and then its messages. Errors before that get an HTTP status."""
+        only = Selection(object=wanted.object or "", kind=wanted.kind)
         with self._slots.held_by(client.who), self._service.connected(client.behalf) as connection:
+            if not resumes:  # The object may have been deleted since the stream began.
+                check_names(connection.send, only.kind, only.object)
             cursor = wanted.after if wanted.after >= 0 else connection.send(api.event_stream.newest(1))["cursor"]
             yield b""
             try:
-                yield from _follow(connection, cursor, Selection(object=wanted.object, kind=wanted.kind))
+                yield from _follow(connection, cursor, only)
             except (CommandRefused, ClusterError) as problem:
                 yield _message("event: error", from_service(problem).body)
 

@@ -2,7 +2,8 @@
 
 A body has the declared arguments, except for two types whose Pyro5 format is awkward to write:
 
-- Property assignments are an object: ``{"Priority": 3000, "AntiAffinityClassNames": ["db", "web"]}``.
+- Property assignments are an object: ``{"Priority": 3000, "AntiAffinityClassNames": ["db", "web"]}``. The values
+  mean what they do in a YAML file.
 - A change in a batch is ``{"request": "group/create", "arguments": {"name": "WEB"}}``. So is an operation to preview.
 """
 
@@ -11,6 +12,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import inspect
+import json
 import operator
 from collections.abc import Mapping
 from types import NoneType, UnionType
@@ -20,11 +22,11 @@ import msgspec
 
 from clussvc import api
 from clussvc.api.requests import Change, ChangeType, Declaration, QueryType, Start, StartType
-from clussvc.api.support.arguments import Assigned, assigned
+from clussvc.api.support.arguments import Assigned, from_document
 from clussvc.api.support.signatures import type_hints
 from clussvc.model.messages import Message
+from clussvc.model.user_input.units import FLAGS
 from cluster_cli.http_api.errors import bad_argument
-from cluster_cli.lists import split_list
 
 BASE: Final = "/api/v1"
 DEPTH_MAX: Final = 32
@@ -32,10 +34,15 @@ PROBLEM_LENGTH_MAX: Final = 300
 
 Integer = Annotated[int, msgspec.Meta(ge=-(2**53 - 1), le=2**53 - 1)]
 """The integers that every JSON library represents exactly."""
+Name = Annotated[str, msgspec.Meta(min_length=1)]
+"""The optional name of an object. An empty one, as from an unset shell variable, must not select the default."""
+PropertyValue = str | Integer | bool | list[str | Integer | bool] | dict[str, str | Integer]
 Properties = Annotated[
-    dict[str, str | Integer | bool | list[str]],
-    msgspec.Meta(description="Values by property name. A string is read as on the command line, so it may have units."),
+    dict[str, PropertyValue],
+    msgspec.Meta(description="Values by property name. They are read as in a YAML file, so a string may have units."),
 ]
+_NAMES_OBJECT: Final = ("name", "node", "group", "network", "type", "object", "into", "bound_to", "key")
+"""The arguments that name an object although their default is an empty text. All that may be None do so too."""
 _OPTIONS: Final = {
     "fresh": (bool, False, "Include every change that was acknowledged before this request. Needs quorum."),
     "reason": (str, "", "Why the change is made. It is recorded in the event history."),
@@ -67,9 +74,11 @@ class Route:
         self.takes_request_id = not isinstance(declaration, QueryType)
         self.hints = type_hints(declaration)
         self._option = "reason" if self.takes_request_id else "fresh"
+        self._previews_batch = not self.takes_request_id and list[Change] in self.hints.values()
         self.title = declaration.object + declaration.method.title().replace("_", "")
         self.body = _struct(f"{self.title}Arguments", self._fields())
         fields = msgspec.structs.fields(self.body)
+        self._types = {field.name: _alternatives(field.type) for field in fields}
         self.url_fields = {field.name: field for field in fields if _fits_url(field.type)}
         """The arguments that can be query parameters."""
         required_fit = all(field.name in self.url_fields for field in fields if field.required)
@@ -83,10 +92,13 @@ class Route:
                 default = self._implied_default(name)
             elif dataclasses.is_dataclass(default):
                 default = msgspec.field(default_factory=_body_type(hint))
-            fields.append((name, _body_type(hint), default))
+            fields.append(_field(name, hint, default))
         if self._option not in self.declaration.parameters:
             kind, default, description = _OPTIONS[self._option]
             fields.append((self._option, Annotated[kind, msgspec.Meta(description=description)], default))
+        if self._previews_batch:
+            ignored = msgspec.Meta(description="Ignored, so that the body of a batch can be previewed as it is.")
+            fields.append(("reason", Annotated[str, ignored], ""))
         return fields
 
     def _implied_default(self, name: str) -> Any:
@@ -102,21 +114,51 @@ class Route:
         except (ValueError, RecursionError, msgspec.MsgspecError) as problem:
             raise bad_argument("The body is not valid JSON in UTF-8.") from problem
         _check_structure(given, DEPTH_MAX)
+        json.loads(body or b"{}", object_pairs_hook=_refuse_repeated_keys)  # msgspec keeps the last one silently.
         return self._converted(given, strict=True)
 
     def from_url(self, parameters: Mapping[str, str | list[str]]) -> Arguments:
         """Return the arguments in query parameters. A list is a repeated parameter. Raises ApiError."""
         given = dict(parameters)
         for name, value in parameters.items():
-            field = self.url_fields.get(name)
-            if field is not None and isinstance(value, str) and list[str] in _alternatives(field.type):
+            types = self._types.get(name, ())
+            if isinstance(value, str) and list[str] in types:
                 given[name] = [value]
+            elif isinstance(value, str) and bool in map(_bare, types):
+                given[name] = str(FLAGS.get(value.casefold(), value))
         return self._converted(given, strict=False)
 
     def _converted(self, given: object, *, strict: bool) -> Arguments:
+        if isinstance(given, dict):
+            self._check_names_and_properties(given)
         values = msgspec.to_builtins(converted(given, self.body, self.name, strict=strict))
-        declared = [_for_service(self.hints[name], values.pop(name)) for name in self.declaration.parameters]
+        values = self.declaration.defaults | values
+        declared = [self._for_service(name, values.pop(name)) for name in self.declaration.parameters]
+        if self._previews_batch:
+            del values["reason"]
         return Arguments(declared, {name: value for name, value in values.items() if value})
+
+    def _check_names_and_properties(self, given: dict[str, Any]) -> None:
+        """Refuse the mistakes that msgspec would describe poorly."""
+        for name, value in given.items():
+            types = self._types.get(name, ())
+            if value == "" and Name in types:
+                template = "{request}: {argument!r} is empty. Give a name, or leave the argument out."
+                raise bad_argument(Message(template, request=self.name, argument=name))
+            if isinstance(value, dict) and Properties in types:
+                for key, one in value.items():
+                    converted(one, PropertyValue, f"{self.name}: property {key[:80]}", strict=True)
+
+    def _for_service(self, name: str, value: Any) -> Any:
+        hint = self.hints[name]
+        if value is not None and list[Assigned] in _alternatives(hint):
+            private = name == "private" or self.declaration.method == "set_private"
+            return [_assignment(key, given, private=private) for key, given in value.items()]
+        if value is not None and list[Change] in _alternatives(hint):
+            return [_change(item, position) for position, item in enumerate(value, start=1)]
+        if name == "document":
+            return _booleans_as_text(value)
+        return _start(value) if hint is Start else value
 
     def batch_item(self, given: object) -> list[Any]:
         """Return this change in the service's format for batches. Raises ApiError."""
@@ -133,7 +175,7 @@ def routes() -> dict[str, Route]:
     return {route.name: route for route in served}
 
 
-def converted(given: object, kind: type[Any], where: str, *, strict: bool) -> Any:
+def converted(given: object, kind: Any, where: str, *, strict: bool) -> Any:
     """Return the value as that type. Raises ApiError, whose message names the argument but not its value."""
     try:
         return msgspec.convert(given, kind, strict=strict)
@@ -152,6 +194,23 @@ def _check_structure(value: object, depth: int) -> None:
         value = list(value.values())
     for item in value if isinstance(value, list) else ():
         _check_structure(item, depth - 1)
+
+
+def _refuse_repeated_keys(pairs: list[tuple[str, object]]) -> None:
+    seen = set()
+    for key, _ in pairs:
+        if key.casefold() in seen:
+            raise bad_argument(Message("The key {key!r} appears twice in one object. Give it once.", key=key[:80]))
+        seen.add(key.casefold())
+
+
+def _field(name: str, hint: Any, default: Any) -> tuple[str, Any, Any]:
+    """Return the field of a body for a declared argument."""
+    if hint == str | None:
+        return name, Name | None, default
+    if default == "" and name in _NAMES_OBJECT:
+        return name, Name, msgspec.UNSET
+    return name, _body_type(hint), default
 
 
 def _struct(name: str, fields: list[tuple[Any, ...]]) -> type[msgspec.Struct]:
@@ -173,7 +232,7 @@ def _body_type(hint: Any) -> Any:
     if isinstance(hint, type) and dataclasses.is_dataclass(hint):
         # msgspec would ignore a misspelled field of a dataclass.
         hints = get_type_hints(hint)
-        fields = [(field.name, _body_type(hints[field.name]), _default(field)) for field in dataclasses.fields(hint)]
+        fields = [_field(field.name, hints[field.name], _default(field)) for field in dataclasses.fields(hint)]
         return _struct(hint.__name__, [*fields])
     return hint
 
@@ -184,23 +243,28 @@ def _default(field: dataclasses.Field[Any]) -> Any:
     return msgspec.NODEFAULT if field.default is dataclasses.MISSING else field.default
 
 
+def _bare(kind: Any) -> Any:
+    return get_args(kind)[0] if get_origin(kind) is Annotated else kind
+
+
 def _fits_url(kind: Any) -> bool:
-    bare = (get_args(one)[0] if get_origin(one) is Annotated else one for one in _alternatives(kind))
-    return all(one in (str, int, float, bool, NoneType, list[str]) for one in bare)
+    return all(_bare(one) in (str, int, float, bool, NoneType, list[str]) for one in _alternatives(kind))
 
 
-def _for_service(hint: Any, value: Any) -> Any:
-    if value is not None and list[Assigned] in _alternatives(hint):
-        return [msgspec.to_builtins(_assignment(name, given)) for name, given in value.items()]
-    if value is not None and list[Change] in _alternatives(hint):
-        return [_change(item, position) for position, item in enumerate(value, start=1)]
-    return _start(value) if hint is Start else value
+def _booleans_as_text(value: Any) -> Any:
+    """Spell out booleans, as the YAML reader does. Only the property that receives one knows whether it is a flag."""
+    if isinstance(value, dict):
+        return {key: _booleans_as_text(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_booleans_as_text(item) for item in value]
+    return json.dumps(value) if isinstance(value, bool) else value
 
 
-def _assignment(name: str, value: str | int | list[str]) -> Assigned:
-    if isinstance(value, str):
-        return Assigned(name=name, text=value, parts=split_list(value))
-    return assigned(name, int(value) if isinstance(value, bool) else value)
+def _assignment(name: str, value: object, *, private: bool) -> Any:
+    try:
+        return msgspec.to_builtins(from_document(name, _booleans_as_text(value), private=private))
+    except ValueError as problem:
+        raise bad_argument(f"Property {problem}.") from problem
 
 
 def _start(item: Mapping[str, Any]) -> list[Any]:

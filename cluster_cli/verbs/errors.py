@@ -42,6 +42,7 @@ MEANINGS: Final[Mapping[ExitCode, str]] = {
 }
 
 _BY_CODE: Final = {
+    "bad-document": ExitCode.USAGE,
     "no-quorum": ExitCode.UNAVAILABLE,
     "not-confirmed": ExitCode.NEEDS_FORCE,
     "may-lose-commits": ExitCode.NEEDS_FORCE,

@@ -42,8 +42,6 @@ ENABLED: Final = "Enabled"
 WISH: Final = "PersistentState"
 NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
 """Error text for a misplaced single value. It does not quote the value, which may be a password."""
-AMOUNTS: Final = ("limits", "uses")
-"""The lists of NAME=NUMBER, which a document may also give as a mapping."""
 _KEYWORDS: Final = (
     *(ENABLED, *REFERENCE_PROPERTIES),
     *(PARAMETERS, ATTRIBUTES, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),

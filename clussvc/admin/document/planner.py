@@ -11,7 +11,6 @@ from clussvc.admin import values
 from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import (
     AGENT,
-    AMOUNTS,
     ATTRIBUTES,
     CLUSTER,
     ENABLED,
@@ -30,10 +29,9 @@ from clussvc.admin.document.layout import (
     checked,
 )
 from clussvc.admin.document.references import References, reference_changes, references_of, shared_references
-from clussvc.admin.list_values import as_declared
 from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.api.requests import Change
-from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.arguments import Assigned, from_document
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
@@ -390,7 +388,7 @@ class _Planner:
         info = find_type(self._config, item.type) if isinstance(item, Resource) else None
         present = {name.casefold(): value for name, value in item.private.items()}
         for name, value in entry.items():
-            one = _assigned(name, as_declared(info, name, value), private=True)
+            one = _assigned(name, value, private=True)
             if one is None:
                 if name.casefold() in present:
                     yield name, None
@@ -481,14 +479,10 @@ def _listed(entry: object, is_item: Callable[[str], bool] = lambda _: False) -> 
 def _assigned(name: str, value: object, *, private: bool = False) -> Assigned | None:
     if value is None:
         return None
-    if isinstance(value, dict) and not private and name.casefold() in AMOUNTS:
-        value = [f"{key}={amount}" for key, amount in value.items()]
-    if isinstance(value, dict):
-        raise BadDocument(f"{name} has nested entries where a single value is expected")
-    parts = tuple(_texts(value) if private else _listed(value))
-    text = ",".join(parts) if isinstance(value, (list, tuple)) else str(int(value) if value in (True, False) else value)
-    kind = "multistring" if isinstance(value, (list, tuple)) else "dword" if isinstance(value, int) else "string"
-    return Assigned(name=name, text=text, parts=parts, format=kind if private else None)
+    try:
+        return from_document(name, value, private=private)
+    except ValueError as error:
+        raise BadDocument(str(error)) from error
 
 
 def _present(assignments: Iterable[Assigned | None]) -> list[Assigned]:

@@ -11,7 +11,8 @@ from typing import Final
 from clussvc.admin.document import layout
 from clussvc.admin.document.defaults import OMITTED
 from clussvc.admin.document.layout import Plain
-from clussvc.admin.values import DESIRED_STATES, FLAGS
+from clussvc.admin.values import DESIRED_STATES
+from clussvc.api.support.arguments import AMOUNTS
 from clussvc.codec import to_plain
 from clussvc.global_update import object_values
 from clussvc.model.aliases import aliases_of
@@ -20,6 +21,7 @@ from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
+from clussvc.model.user_input.units import FLAGS
 from clussvc.resources.known_types import find_type, type_names
 
 _SCALARS: Final = ["string", "number", "boolean", "null"]
@@ -84,7 +86,7 @@ def _common(definition: PropertyDef) -> Plain:
         value = _flag(*(DESIRED_STATES if definition.name == layout.WISH else ()))
     elif definition.choices:
         value = {"enum": [*definition.choices, None]}
-    elif definition.name.casefold() in layout.AMOUNTS:
+    elif definition.name.casefold() in AMOUNTS:
         value = {"anyOf": [_LIST, _mapping({}, others=_TEXT)]}
     elif definition.kind == "D":
         value = _number(quantity)

@@ -303,7 +303,8 @@ class Handler:
         if self.caller.session and self.caller.role is None:
             raise Refused(Report(code="session-ended", status=5, message="Your session has ended."))
         if self.caller.role is None or self.caller.role < role:
-            raise Refused(reports.access_denied(self.caller.who, role.word))
+            credential = "token" if self.caller.token else "certificate"
+            raise Refused(reports.access_denied(self.caller.who, role.word, credential))
         if self.caller.ends_ms and not self.caller.token and not self.in_batch:
             self._require_unexpired(len(self.config.nodes))
 

@@ -35,6 +35,7 @@ from clussvc.groups.impact.values import Deletion, Impact
 from clussvc.model.config import Config
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection, ValueChange
 from clussvc.model.reports import Report, bad_argument
+from clussvc.model.suggestions import command
 from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:
@@ -189,6 +190,7 @@ class ConfigurationHandler(Handler):
             updates += step.updates
             notes += dry_run.notes
             access = cast("ClusterAccess", dry_run)
+        notes += _lost_access_notes(before, access.config()) if of_document else ()
         values = [dto.change_of(each) for each in value_changes(before, access.config())]
         drained = [
             self.node(each.argument("name")) for each in changes if each.is_a(api.node.drain, api.node.drain_avoiding)
@@ -327,6 +329,19 @@ class ConfigurationHandler(Handler):
 
 def _restores(document: Plain, cursor: int | None) -> bool:
     return cursor is not None or restoring.IDENTIFIERS in document
+
+
+def _lost_access_notes(before: Config, after: Config) -> list[str]:
+    """Warn of a change that turns off the HTTP API or the console, as one does that goes back to before their setup."""
+    notes = []
+    if before.setting("HttpApi") == "1" and after.setting("HttpApi") != "1":
+        notes.append(f"This change turns off the HTTP API. To turn it on again: {command('api', 'enable')}")
+    old_port, new_port = before.setting("ConsolePort"), after.setting("ConsolePort")
+    if new_port == "0" and old_port != "0":
+        notes.append("This change turns off the web console, because it sets ConsolePort to 0.")
+    elif old_port not in ("", "0") and not new_port:
+        notes.append(f"This change removes ConsolePort, which turns off the web console on port {old_port}.")
+    return notes
 
 
 def _place_new_groups(dry_run: WhatIfRun, before: Config) -> None:

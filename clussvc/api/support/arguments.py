@@ -3,6 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Final
+
+AMOUNTS: Final = ("limits", "uses")
+"""The lists of NAME=NUMBER, which a document may also give as a mapping."""
+DOCUMENT_LIST: Final = "document-list"
+DOCUMENT_TEXT: Final = "document-text"
+"""The formats of a document's lists and texts. Their meaning depends on the declaration, which only the service has."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,3 +31,21 @@ def assigned(name: str, value: object) -> Assigned:
         parts = tuple(map(str, value))
         return Assigned(name=name, text=",".join(parts), parts=parts)
     return Assigned(name=name, text=str(value), parts=(str(value),))
+
+
+def from_document(name: str, value: object, *, private: bool) -> Assigned:
+    """Return the assignment of a value in YAML or JSON. Raises ValueError, whose message does not quote the value."""
+    if isinstance(value, dict):
+        if private or name.casefold() not in AMOUNTS:
+            raise ValueError(f"{name} has nested entries where a single value is expected")
+        value = [f"{key}={amount}" for key, amount in value.items()]
+    if isinstance(value, list | tuple):
+        parts = tuple(map(str, value))
+        return Assigned(name=name, text=",".join(parts), parts=parts, format=DOCUMENT_LIST if private else None)
+    text = str(int(value) if isinstance(value, bool) else value)
+    parts = (text,) if text else ()
+    if private:
+        return Assigned(name=name, text=text, parts=parts, format="dword" if isinstance(value, int) else DOCUMENT_TEXT)
+    if "," in text:
+        parts = tuple(item.strip() for item in text.split(",") if item.strip())
+    return Assigned(name=name, text=text, parts=parts)

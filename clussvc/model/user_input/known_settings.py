@@ -100,6 +100,9 @@ SETTINGS: Final[Mapping[str, Mapping[str, Callable[[str], object]]]] = {
 }
 """The settings of each kind of object, each with a function that raises ValueError for a bad value."""
 
+FLAG_SETTINGS: Final = ("consolepasswords", "httpapi")
+"""The settings of the cluster that are flags, in lower case."""
+
 _PREFIXES: Final = ("notify", "clusterlog", "console", "metrics")
 _PORTS: Final = ("ConsolePort", "MetricsPort")
 _HTTP_API: Final = ("HttpApi", "ConsolePort")

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
 DWORD_MAX: Final = 2**32 - 1
+FLAGS: Final = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
+"""Accepted spellings of boolean values."""
 
 _TIME: Final = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1_000, "ms": 1}
 _SIZE: Final = {"TiB": 2**40, "GiB": 2**30, "MiB": 2**20, "KiB": 2**10, "B": 1}

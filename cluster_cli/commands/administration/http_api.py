@@ -9,11 +9,21 @@ from clussvc.api.token import DEFAULT_VALID_S
 from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import SECONDS, TEXT, Choice
+from cluster_cli.commands.kinds import TEXT, Amount, Choice
 from cluster_cli.render import Screen
 from cluster_cli.session import Session
 
 _NAME: Final = argument("name", TEXT)
+
+
+class _Lifetime(Amount):
+    """A duration for which a small number without a unit probably means days."""
+
+    def convert(self, text: str) -> int:
+        seconds = super().convert(text)
+        if text.strip().isdecimal() and seconds < 1_000:
+            raise ValueError(f"{seconds} needs a unit; write {seconds}d for days, or {seconds}s for seconds")
+        return seconds
 
 
 @query("api status")
@@ -54,7 +64,7 @@ def list_tokens(session: Session) -> Screen:
 @change("token create", local=True)
 @_NAME
 @option("--role", Choice("read-only", "operator", "administrator"), "What it allows; read-only by default.")
-@option("--valid-for", SECONDS, "How long it is valid; 90 days by default.", "valid_s")
+@option("--valid-for", _Lifetime("duration", "s"), "How long it is valid; 90 days by default.", "valid_s")
 def create_token(session: Session, name: str, role: str | None, valid_s: int | None) -> Screen:
     """Create a token for the HTTP API, and print it."""
     created = session.call(api.token.create(name, role or "read-only", valid_s or DEFAULT_VALID_S, session.reason))
@@ -67,4 +77,4 @@ def create_token(session: Session, name: str, role: str | None, valid_s: int | N
 def revoke_token(session: Session, name: str) -> Screen:
     """Revoke a token, which also ends its event streams."""
     session.change(api.token.revoke(name))
-    return common.done("The revocation is in effect.")
+    return common.done(f"Token {name} is revoked.")

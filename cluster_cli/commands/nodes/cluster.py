@@ -142,9 +142,11 @@ def outcome(session: Session, request: str) -> Screen:
     """Look up a change whose answer was lost, and exit as its command would have."""
     reply = session.call(api.upkeep.outcome(request))
     if not reply["known"]:
-        raise CommandFailed(
-            NOT_FOUND, f"The request is not among the last {reply['among']} that the cluster decided.", "not-known"
+        message = (
+            f"The request is not among the last {reply['among']} that the cluster decided. If it is recent, it has not "
+            "taken effect so far. If it is older than those, look for its change with 'cluster events list'."
         )
+        raise CommandFailed(NOT_FOUND, message, "not-known")
     if refusal := reply["refusal"]:
         raise CommandFailed(refusal["status"], refusal["message"], refusal["code"])
     return common.done("The change was made.")

@@ -37,7 +37,7 @@ REFUSED = [
     (("/priv", "metricsport=70000"), "not a number"),
     (("/priv", "MetricsPort=7400"), "used by the cluster service"),
     (("/priv", "MetricsPort=9000", "ConsolePort=9000"), "used by"),
-    (("/priv", "ConsolePasswords=yes"), "not one of 0, 1"),
+    (("/priv", "ConsolePasswords=maybe"), "not one of 0, 1"),
     (("/priv", "ConsoleCertificate=cert.pem"), "absolute path"),
     (("/priv", "EventLog=journal"), "not one of"),
     (("/priv", "FencingRequired=1"), "common property FencingRequired"),
@@ -89,7 +89,7 @@ def test_a_file_is_checked_too(run, tmp_path):
 
 
 def test_validate_names_stored_mistakes_and_they_can_be_removed(run, access):
-    access.execute(SetClusterProperties(private={"NotifyMial": "a@b", "ConsolePasswords": "yes"}))
+    access.execute(SetClusterProperties(private={"NotifyMial": "a@b", "ConsolePasswords": "maybe"}))
     done = run("validate")
     assert done.returncode
     assert "NotifyMial" in done.stdout and "ConsolePasswords" in done.stdout
@@ -99,12 +99,12 @@ def test_validate_names_stored_mistakes_and_they_can_be_removed(run, access):
 
 
 def test_a_restore_accepts_a_stored_mistake(run, access):
-    access.execute(SetClusterProperties(private={"ConsolePasswords": "yes"}), author=Author(who="an older release"))
+    access.execute(SetClusterProperties(private={"ConsolePasswords": "maybe"}), author=Author(who="an older release"))
     cursor = access.history(after=0, limit=1_000)[-1].cursor
     assert run("/priv", "ConsolePasswords=0").returncode == 0
     done = run(f"/restore:{cursor}", "/yes")
     assert (done.returncode, "restored anyway" in done.stderr) == (0, True)
-    assert access.config().setting("ConsolePasswords") == "yes"
+    assert access.config().setting("ConsolePasswords") == "maybe"
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A value means the same in both syntaxes, in a YAML file, in the console and through Pyro5."""
+"""A value means the same in both syntaxes, in a YAML file, in the console, through Pyro5 and over HTTP."""
 
 import json
 
@@ -12,6 +12,7 @@ from clussvc.resources.types.catalogue import built_in_declarations
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.console_server.test_commands import Page, call
+from tests.cli.http_api.support import served_api
 
 __all__ = ["cluster"]
 
@@ -46,7 +47,13 @@ def by_console(cluster, name, text, private):
     Page(cluster.access, cluster.socket).run(call("resource set", resource="CHECK", settings=[f"{name}={text}"]))
 
 
-@pytest.mark.parametrize("enter", [by_cluster_exe, by_linux_style, by_yaml, by_pyro5, by_console])
+def by_http(cluster, name, text, private):
+    with served_api(cluster.access) as server:
+        route = "resource/set_private" if private else "resource/set_properties"
+        assert server.with_token().post(route, {"name": "CHECK", "assigned": {name: text}}).status == 200
+
+
+@pytest.mark.parametrize("enter", [by_cluster_exe, by_linux_style, by_yaml, by_pyro5, by_console, by_http])
 def test_every_front_end_stores_the_same(cluster, enter):
     cluster(CHECK, "res CHECK /prop IsAlivePollInterval=9000")
     common = {"PendingTimeout": "1.5min", "RestartPeriod": "1h30min", "IsAlivePollInterval": "default", "Enabled": "no"}
@@ -59,6 +66,85 @@ def test_every_front_end_stores_the_same(cluster, enter):
     assert (90_000, 5_400_000) == (check.pending_timeout_ms, check.restart_period_ms)
     assert (None, False) == (check.is_alive_poll_interval_ms, check.enabled)
     assert {"Interval": 5_000, "Timeout": 2_048, "Invert": 1}.items() <= check.private.items()
+
+
+@pytest.mark.parametrize("route", ["resource/create", "resource/set_private", "configuration/apply"])
+def test_json_values_mean_what_they_do_in_yaml(cluster, route):
+    script = {"ScriptFilepath": "/s.py", "Items": ["x,y", "z", 7], "Flag": True, "Count": 3, "Line": "a,b"}
+    application = {"CommandLine": ["/bin/sh", "-c", "exec sleep infinity"]}
+
+    def document(name, type_, values):
+        return {"groups": {"WEB": {"Resources": {name: {"Type": type_, "Parameters": values}}}}}
+
+    with served_api(cluster.access) as server:
+        client = server.with_token()
+        for name, type_, values in (("S", "Generic Script", script), ("A", "Generic Application", application)):
+            apply(cluster, json.dumps(document(f"{name}-yaml", type_, values)))
+            body = {"name": name, "type": type_, "group": "WEB", "private": values}
+            if route == "resource/set_private":
+                cluster(f'res {name} /create /group:WEB /type:"{type_}"')
+                body = {"name": name, "assigned": values}
+            elif route == "configuration/apply":
+                body = {"document": document(name, type_, values)}
+                body["digest"] = client.post("configuration/compare", body).body["result"]["digest"]
+
+            assert client.post(route, body).status == 200
+            assert cluster.resource(f"{name}-yaml").private == cluster.resource(name).private
+
+
+def test_flags_among_the_settings_of_the_cluster_take_words(cluster):
+    linux_style(cluster, "config set HttpApi=yes ConsolePasswords=off")
+
+    assert ["1", "0"] == [cluster.access.config().setting(name) for name in ("HttpApi", "ConsolePasswords")]
+
+
+@pytest.mark.parametrize(("value", "warns"), [("3600", True), ("86400", True), ("30s", False), ("600000", False)])
+def test_a_number_that_is_round_only_in_seconds_gets_a_warning(cluster, value, warns):
+    output = apply(cluster, f"groups: {{WEB: {{Resources: {{APP: {{RestartPeriod: {value}}}}}}}}}")
+
+    assert warns == ("it is in milliseconds" in output)
+
+
+def test_a_list_of_one_item_is_one_argument(cluster):
+    apply(cluster, "groups: {WEB: {Resources: {APP: {Parameters: {CommandLine: [/opt/my app/run]}}}}}")
+
+    assert "'/opt/my app/run'" == cluster.resource("APP").private["CommandLine"]
+
+
+def test_a_file_may_end_with_a_separator(cluster):
+    apply(cluster, "---\ngroups: {WEB: {Priority: 7}}\n---\n# end\n")
+
+    assert 7 == cluster.group("WEB").priority
+
+
+@pytest.mark.parametrize(
+    ("entry", "problem"),
+    [
+        ("Priority: [", "line 1"),
+        ("Priorty: 1", "There is no common property 'Priorty' of group 'WEB'. Did you mean 'Priority'?"),
+        ("Rack: 1", "under Parameters in a file"),
+        ("FailoverPeriod: 21600", "21600 is outside 0..1193 hours"),
+        ("Resources: {APP: {PendingTimeout: 0}}", "0 is outside 10..4294967295 milliseconds"),
+    ],
+)
+def test_a_mistake_in_a_file_is_a_usage_error_with_a_remedy(cluster, entry, problem):
+    assert problem in apply(cluster, f"groups: {{WEB: {{{entry}}}}}", status=2)
+
+
+@pytest.mark.parametrize(("setting", "what"), [("HttpApi=1", "HTTP API"), ("ConsolePort=8443", "web console")])
+def test_going_back_warns_if_it_turns_off_the_api_or_the_console(cluster, setting, what):
+    exported = cluster("/export")
+    linux_style(cluster, f"config set {setting}")
+
+    assert f"turns off the {what}" in linux_style(cluster, "config undo last --dry-run")
+    assert f"turns off the {what}" in apply(cluster, exported, "--prune")
+
+
+def test_a_token_needs_a_unit_for_a_short_life_and_is_named_when_revoked(cluster):
+    assert "write 30d" in linux_style(cluster, "token create ci --valid-for 30", status=2)
+    linux_style(cluster, "token create ci --valid-for 30d")
+
+    assert "Token ci is revoked" in linux_style(cluster, "token revoke ci")
 
 
 def test_settings_of_the_cluster_and_a_group_take_units(cluster):
@@ -151,7 +237,7 @@ groups:
 
 
 def test_objects_in_a_list_are_refused_with_the_right_form(cluster):
-    assert "Resources: {APP: {Type" in apply(cluster, "groups: {WEB: {Resources: [{Name: y}]}}", status=1)
+    assert "Resources: {APP: {Type" in apply(cluster, "groups: {WEB: {Resources: [{Name: y}]}}", status=2)
 
 
 def wanted(cluster):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import contextlib
 import hashlib
-import json
 import re
 import ssl
 import subprocess
@@ -90,6 +89,57 @@ def test_properties_are_an_object_with_json_values_or_units(server):
     assert server.access.config().group_named("WEB").priority == 2000
 
 
+def test_amounts_may_be_a_mapping_and_a_boolean_is_not_a_number(server):
+    client = server.with_token()
+    server.send(api.group.create("WEB"))
+
+    def assign(**values):
+        return client.post("group/set_properties", {"name": "WEB", "assigned": values})
+
+    assert assign(Uses={"slots": 1}).status == 200
+    assert server.send(api.configuration.export())["groups"]["WEB"]["Uses"] == ["slots=1"]
+    assert assign(FailoverPeriod=True).error == (400, "bad-property")
+    assert "property Priority" in assign(Description="", Priority=1.5).body["message"]
+
+
+def test_an_empty_name_and_a_repeated_key_are_refused(server):
+    client = server.with_token()
+    server.send(api.group.create("WEB"))
+    executed = len(server.access.executed)
+    replies = [
+        client.post("group/move", {"name": "WEB", "to": ""}),
+        client.post("cluster/change_many", {"changes": [{"request": "node/pause", "arguments": {"name": ""}}]}),
+        client.get("insight/availability?group="),
+        client.post("event_stream/newest", {"limit": 1, "only": {"object": ""}}),
+        client.post("group/create", b'{"name": "A", "name": "B"}'),
+        client.post("group/set_properties", {"name": "WEB", "assigned": {"Priority": 1, "priority": 2}}),
+    ]
+
+    assert [reply.error for reply in replies] == [(400, "bad-argument")] * len(replies)
+    assert "'to' is empty" in replies[0].body["message"]
+    assert len(server.access.executed) == executed
+
+
+def test_a_stream_with_a_mistyped_filter_is_refused(server):
+    client = server.with_token()
+
+    assert "did you mean 'group'?" in client.get("events?kind=grup").body["message"]
+    assert client.get("events?object=NOPE").error == (404, "object-not-found")
+    assert client.get("events?object=").error == (400, "bad-argument")
+    with client.events("?object=NOPE", {"Last-Event-ID": "1"}):
+        pass
+
+
+def test_a_client_that_sends_all_of_an_oversized_body_gets_the_refusal(server):
+    chunks = (b" " * 65_536 for _ in range(200))
+
+    assert server.with_token().send("POST", "group/create", chunks).error == (413, "too-large")
+
+
+def test_a_token_with_too_low_a_role_is_told_to_get_another_token(server):
+    assert "for a token with" in server.with_token("read-only").post("group/create", {"name": "A"}).body["message"]
+
+
 def test_a_refused_batch_changes_nothing(server):
     changes = [{"request": request, "arguments": {"name": request}} for request in ("group/create", "group/online")]
 
@@ -125,6 +175,7 @@ def test_without_quorum_a_read_has_a_note_and_a_fresh_read_is_refused(server):
 
     assert client.get("node/status").body["notes"]
     assert client.get("node/status?fresh=true").error == (503, "no-quorum")
+    assert client.get("node/status?fresh=yes").error == (503, "no-quorum")
     assert client.post("node/status", {"fresh": True}).error == (503, "no-quorum")
 
 
@@ -213,7 +264,7 @@ def test_the_bodies_in_the_reference_work(server):
     server.send(api.group.create("WEB"))
 
     assert client.post("group/set_properties", properties.encode()).status == 200
-    assert client.post("configuration/suppose", {"changes": json.loads(batch)["changes"]}).body["result"]["changed"]
+    assert client.post("configuration/suppose", batch.encode()).body["result"]["changed"]
     assert client.post("cluster/change_many", batch.encode()).status == 200
 
 
