@@ -64,8 +64,9 @@ def resolve_document_format(info: TypeDeclaration | None, one: Assigned) -> Assi
     known = info.property_named(one.name) if info else None
     if info is None or known is None or info.package:
         return one
-    # A single word stays as it is, because the Target of a health check may also be a URL.
-    if is_list and takes_arguments(info, known) and re.search(r"[\s'\"\\]", " ".join(one.parts)):
+    if is_list and takes_arguments(info, known):
+        if len(one.parts) < 2:
+            return one  # Release 0.3.0 read a single item as the whole line.
         return replace(one, text=shlex.join(one.parts))
     items_have_commas = known.name in FREE_TEXT_LISTS or (info.name, known.name) in _ITEM_STARTS
     if not is_list and "," in one.text and known.kind == "M" and not items_have_commas:
@@ -105,6 +106,9 @@ def comma_notes(info: TypeDeclaration, assigned: Iterable[Assigned]) -> Iterator
     """Yield a note on how a list was parsed wherever a comma was ambiguous. The notes never contain values."""
     for one in assigned:
         known = info.property_named(one.name)
+        is_one_item = one.format == DOCUMENT_LIST and len(one.parts) == 1
+        if known is not None and is_one_item and takes_arguments(info, known) and " " in one.text:
+            yield f"The only item of {known.name} was split at its spaces. To keep them, put quotes inside the text."
         if known is None or known.name not in ("Environment", "Settings") or known.kind != "M" or one.format:
             continue
         items = items_of(info.name, known.name, one.text, one.parts)

@@ -99,7 +99,7 @@ QUICKSTART = Guide(
     needs=("curl",),
     # NODE4 is no member. It plays the DNS server, an external database, and the machine that joins later.
     setup=new_lab("--nodes 4 --networks 2"),
-    substitutions=TOLERANT_TIMING,
+    substitutions={"cluster create PAYROLL ": f"cluster create PAYROLL --profile {LONG_LEASE} "},
     cleanup=run("NODE1", "cluster /export:quickstart.yaml"),
     reset=run("NODE1 wait exit=0,3", "cluster /apply:quickstart.yaml /prune /yes")
     + run("NODE1 wait expect='WEB +NODE1 +Online'", "cluster group WEB /online:NODE1 /wait:60"),

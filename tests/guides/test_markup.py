@@ -15,6 +15,7 @@ NOT_GUIDES = {
     "how-to/mirrored-disk.md",
     "how-to/multipath.md",
     "operations/faq.md",
+    "operations/operations.md",
     "operations/planned-stops.md",  # tests/cluster/admin/test_planned_stops.py
     "operations/rolling-upgrade.md",
     "operations/troubleshooting.md",

@@ -196,9 +196,9 @@ def test_values_are_read_unchanged_from_files_and_standard_input(run, place, tmp
         ("/secretfile:Password=hunter", 2, "cannot be read"),
         ("/secretfile:Password=-", 87, "is empty"),
         ("/secretfile:Password", 87, "NAME=FILE"),
-        ("/secretfile:A=-,B=-", 87, "only one value"),
+        ("/secretfile:A=-,B=-", 87, "Only one secret"),
         ("/secret:Password=hunter", 87, "only names"),
-        ("/secret:Misspelled", 87, "which is not set"),
+        ("/secret:Misspelled", 87, "Misspelled is not set"),
     ],
 )
 def test_mistakes_change_nothing(run, place, option, code, message):
