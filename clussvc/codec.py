@@ -36,6 +36,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import FORMAT_OF_LEVEL
+from clussvc.model.messages import encodable
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.tags import find_tag, tag_of
 
@@ -71,16 +72,7 @@ _AUTHORED_HEAD: Final = 0x96
 _BATCH: Final = msgspec.msgpack.Decoder(tuple[tuple[str, msgspec.Raw], ...])
 
 
-def _as_builtin(value: object) -> object:
-    """Convert a message, or a mapping that is not a dict (such as a read-only view), so that it can be encoded."""
-    if isinstance(value, str):
-        return str(value)
-    if isinstance(value, Mapping):
-        return dict(value)
-    raise TypeError(f"a {type(value).__name__} cannot be encoded")
-
-
-_ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=_as_builtin)
+_ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=encodable)
 
 
 # --- proposals -------------------------------------------------------------------------------------------------------
@@ -265,7 +257,7 @@ _DECODERS: Final[dict[type[Any], msgspec.msgpack.Decoder[Any]]] = {}
 
 def to_plain(value: object) -> Any:
     """Convert a value to JSON types: dicts with string keys, lists, strings, numbers, booleans and None."""
-    return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=_as_builtin))
+    return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=encodable))
 
 
 def from_plain(cls: type[T], plain: object) -> T:

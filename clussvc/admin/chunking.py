@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from clussvc.admin.wire import MESSAGE_BYTES_MAX
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 
 CHUNK_BYTES: Final = 2 * 1024 * 1024
 """The size of one chunk. Base64 encoding adds a third, and the result still fits into a message."""
@@ -41,7 +42,7 @@ class Transfers:
         import msgspec
 
         # A quick size check: msgspec writes no spaces, but its output is at least half as long as the JSON sent.
-        if len(msgspec.json.encode(answer)) * 2 < MESSAGE_BYTES_MAX - _ENVELOPE_BYTES:
+        if len(msgspec.json.encode(answer, enc_hook=encodable)) * 2 < MESSAGE_BYTES_MAX - _ENVELOPE_BYTES:
             return answer
         text = _as_json(answer)
         if len(text) < MESSAGE_BYTES_MAX - _ENVELOPE_BYTES:

@@ -19,6 +19,7 @@ from typing import Any, Final
 import msgspec
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 
 ENTRIES_MAX: Final = 2_000
 BYTES_MAX: Final = 16 * 1024 * 1024
@@ -74,7 +75,7 @@ def pack(path: Path) -> bytes:
                 data=data,
             )
         )
-    return zlib.compress(msgspec.msgpack.encode(entries), 9)
+    return zlib.compress(msgspec.msgpack.encode(entries, enc_hook=encodable), 9)
 
 
 def is_packed(value: bytes) -> bool:

@@ -105,6 +105,15 @@ def fill(template: str, fields: Mapping[str, object], nested: Callable[[str], It
                 yield format(piece, specification or "")
 
 
+def encodable(value: object) -> object:
+    """Convert a message or a read-only mapping for msgspec, which refuses both. Every encoder has this ``enc_hook``."""
+    if isinstance(value, str):
+        return str(value)
+    if isinstance(value, Mapping):
+        return dict(value)
+    raise TypeError(f"a {type(value).__name__} cannot be encoded")
+
+
 def joined(problems: Iterable[str]) -> Message:
     """Return several clauses as one."""
     return Message("{problems}", problems=Listed(problems, "; "))

@@ -19,6 +19,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
@@ -56,7 +57,7 @@ def _from_json(cls: type[T], value: object) -> T:
 
 
 def _to_json(value: object) -> Any:
-    return msgspec.to_builtins(value, str_keys=True, enc_hook=dict)
+    return msgspec.to_builtins(value, str_keys=True, enc_hook=encodable)
 
 
 def answer(question: dict[str, Any]) -> dict[str, Any]:

@@ -24,7 +24,7 @@ from clussvc import api
 from clussvc.api.requests import Change, ChangeType, Declaration, QueryType, Start, StartType
 from clussvc.api.support.arguments import Assigned, from_document
 from clussvc.api.support.signatures import type_hints
-from clussvc.model.messages import Message
+from clussvc.model.messages import Message, encodable
 from clussvc.model.user_input.units import FLAGS
 from cluster_cli.http_api.errors import bad_argument
 
@@ -131,7 +131,7 @@ class Route:
     def _converted(self, given: object, *, strict: bool) -> Arguments:
         if isinstance(given, dict):
             self._check_names_and_properties(given)
-        values = msgspec.to_builtins(converted(given, self.body, self.name, strict=strict))
+        values = msgspec.to_builtins(converted(given, self.body, self.name, strict=strict), enc_hook=encodable)
         values = self.declaration.defaults | values
         declared = [self._for_service(name, values.pop(name)) for name in self.declaration.parameters]
         if self._previews_batch:
@@ -262,7 +262,7 @@ def _booleans_as_text(value: Any) -> Any:
 
 def _assignment(name: str, value: object, *, private: bool) -> Any:
     try:
-        return msgspec.to_builtins(from_document(name, _booleans_as_text(value), private=private))
+        return msgspec.to_builtins(from_document(name, _booleans_as_text(value), private=private), enc_hook=encodable)
     except ValueError as problem:
         raise bad_argument(f"Property {problem}.") from problem
 

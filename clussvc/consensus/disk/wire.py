@@ -13,6 +13,7 @@ from typing import Any, Final
 import msgspec
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 from clussvc.quorum.disk.messages import (
     Ack,
     Entries,
@@ -39,7 +40,7 @@ _LAYOUTS: Final[tuple[tuple[type[Any], type[Any]], ...]] = (
 )
 _NUMBERS: Final = {cls: number for number, (cls, _) in enumerate(_LAYOUTS)}
 _DECODERS: Final = tuple(msgspec.msgpack.Decoder(form) for _, form in _LAYOUTS)
-_ENCODER: Final = msgspec.msgpack.Encoder()
+_ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=encodable)
 
 
 def encode(message: LogMessage) -> bytes:

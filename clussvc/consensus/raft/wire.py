@@ -12,6 +12,7 @@ from typing import Annotated
 import msgspec
 
 from clussvc.consensus.raft.persistence.entries import Entry
+from clussvc.model.messages import encodable
 
 FRAME_BYTES_MAX = 4 * 1024 * 1024
 HEARTBEAT_BYTES_MAX = 64
@@ -174,7 +175,7 @@ Message = (
     | SyncTime
 )
 
-_ENCODER = msgspec.msgpack.Encoder()
+_ENCODER = msgspec.msgpack.Encoder(enc_hook=encodable)
 _DECODER: msgspec.msgpack.Decoder[Message] = msgspec.msgpack.Decoder(Message)
 
 

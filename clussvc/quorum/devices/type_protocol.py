@@ -17,6 +17,7 @@ import msgspec
 
 from clussvc import framing
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 
 FRAME_BYTES_MAX: Final = 1 << 20
 TRANSFER_BYTES_MAX: Final = 256 * 1024
@@ -93,7 +94,7 @@ TypeRequest = Arbitrate | ReadAt | WriteAt | Release
 TypeReply = Done | Failed
 REQUEST_DECODER: Final = msgspec.msgpack.Decoder(TypeRequest)
 REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | LogRequest)
-_ENCODER: Final = msgspec.msgpack.Encoder()
+_ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=encodable)
 
 
 def frame(message: TypeRequest | TypeReply | Lost | LogRequest) -> bytes:

@@ -16,6 +16,7 @@ import msgspec
 
 from clussvc.framing import FrameSplitter, FrameTooLongError, frame
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport, OpenResource
 from clussvc.model.tags import tag_of, tagged
 
@@ -57,7 +58,7 @@ class MessageCodec(Generic[_T]):
     """Encodes and decodes the messages of one direction. It accepts only the given classes."""
 
     def __init__(self, classes: Iterable[type[Any]]) -> None:
-        self._encoder = msgspec.msgpack.Encoder()
+        self._encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
         self._envelope = msgspec.msgpack.Decoder(_Envelope)
         self._decoders = {tag_of(known): msgspec.msgpack.Decoder(known) for known in classes}
 

@@ -27,6 +27,7 @@ import msgspec
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.messages import encodable
 from clussvc.model.resources.node_attributes import ATTRIBUTES_LEVEL, attributes_of
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
@@ -97,7 +98,9 @@ class AgentRequests:
     ) -> str:
         index = self._access.view().index
         while True:
-            state = msgspec.json.encode(read(self._access.config(), self._access.node_id(), resource)).decode()
+            state = msgspec.json.encode(
+                read(self._access.config(), self._access.node_id(), resource), enc_hook=encodable
+            ).decode()
             left_ms = until_ms - monotonic_ms()
             if state != known or left_ms <= 0 or not self._access.wait_for_index(index + 1, left_ms):
                 return state

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 import copy
 import json
+import re
 import shlex
+from pathlib import Path
 
+import msgspec
 import pytest
 
 from clussvc import codec
@@ -13,7 +17,7 @@ from clussvc.admin.redaction import redact_report
 from clussvc.compat.answers import released_fields
 from clussvc.global_update.refusals import property_changed
 from clussvc.model import reports
-from clussvc.model.messages import Flag, Message, Suggestion, Syntax, render, without_outcome
+from clussvc.model.messages import Flag, Message, Suggestion, Syntax, encodable, render, without_outcome
 from clussvc.model.reports import Report
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.security.secrets import MASK
@@ -110,3 +114,19 @@ def test_fields_that_are_no_secret_stay():
 )
 def test_fields_are_recovered_from_released_nodes(message, fields):
     assert released_fields(message) == fields
+
+
+def test_every_encoder_accepts_messages():
+    """A message may be wherever a text is, and one that reached the pipe to a monitor ended the service."""
+    sources = (path.read_text() for path in Path(__file__).parents[3].glob("clus*/**/*.py"))
+    trees = (ast.parse(source) for source in sources if "msgspec" in source)
+    calls = [node for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Call)]
+    encoders = [
+        ast.unparse(call)
+        for call in calls
+        if re.fullmatch(r"msgspec\.(\w+\.(encode|Encoder)|to_builtins)", ast.unparse(call.func))
+    ]
+
+    assert len(encoders) > 10
+    assert [] == [call for call in encoders if "enc_hook=encodable" not in call]
+    assert msgspec.json.encode([Message("{a}!", a="b")], enc_hook=encodable) == b'["b!"]'

@@ -31,6 +31,7 @@ from clussvc.consensus.raft.persistence.snapshot_file import REJOIN_REMEDY, WRON
 from clussvc.consensus.raft.persistence.storage import FileStorage
 from clussvc.linux.space_reserve import NoSpace
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 from clussvc.native import crc32c
 
 RECORD_BYTES_MAX = 8 * 1024 * 1024
@@ -163,7 +164,7 @@ class Journal:
         assert term >= self._term, f"journal {self._path}: term goes back from {self._term} to {term}"
         if (term, votedForNodeId) != (self._term, self._voted_for):
             assert not (term == self._term and self._voted_for), f"journal {self._path}: second vote in term {term}"
-            self._append(_Kind.TERM, msgspec.msgpack.encode(_TermRecord(term, votedForNodeId)))
+            self._append(_Kind.TERM, msgspec.msgpack.encode(_TermRecord(term, votedForNodeId), enc_hook=encodable))
             self._term, self._voted_for = term, votedForNodeId
 
     def getCurrentTerm(self) -> int:
@@ -294,7 +295,7 @@ class Journal:
     # Records.
 
     def _content(self, entries: Sequence[Entry]) -> list[tuple[_Kind, bytes]]:
-        content = [(_Kind.TERM, msgspec.msgpack.encode(_TermRecord(self._term, self._voted_for)))]
+        content = [(_Kind.TERM, msgspec.msgpack.encode(_TermRecord(self._term, self._voted_for), enc_hook=encodable))]
         content += [(_Kind.ENTRY, _ENTRY.pack(index, term) + command) for command, index, term in entries]
         return content
 
@@ -323,7 +324,7 @@ class Journal:
             self._changes.pop()
 
     def _identity_record(self, durable: int) -> bytes:
-        return _record(_Kind.IDENTITY, msgspec.msgpack.encode(self.identity), durable)
+        return _record(_Kind.IDENTITY, msgspec.msgpack.encode(self.identity, enc_hook=encodable), durable)
 
     # Opening.
 

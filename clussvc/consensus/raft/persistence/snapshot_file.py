@@ -14,6 +14,7 @@ import msgspec
 
 from clussvc.consensus.raft.persistence.entries import Entry
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 from clussvc.native import crc32c
 
 REJOIN_REMEDY = (
@@ -55,7 +56,7 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True):
         return self.last[1]
 
 
-_ENCODER = msgspec.msgpack.Encoder()
+_ENCODER = msgspec.msgpack.Encoder(enc_hook=encodable)
 _DECODER = msgspec.msgpack.Decoder(Snapshot)
 
 

@@ -16,6 +16,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 
 VALUE_BYTES_MAX: Final = 1 << 19
 """Size limit of an argument that is sent to the service. No larger one fits into an entry of the Raft log."""
@@ -88,7 +89,7 @@ def sendable(name: str, value: T, declared: Any) -> T:
     replace the monitor.
     """
     try:
-        encoded = msgspec.msgpack.encode(value)
+        encoded = msgspec.msgpack.encode(value, enc_hook=encodable)
         if len(encoded) > VALUE_BYTES_MAX:
             raise wrong(name, value, f"at most {VALUE_BYTES_MAX} bytes long")
         decoded: T = msgspec.msgpack.decode(encoded, type=declared)

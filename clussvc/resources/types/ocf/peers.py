@@ -22,6 +22,7 @@ from clussvc.linux.host import pacemaker
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 from clussvc.model.resources.clone_state import (
     CloneState,
     DataPosition,
@@ -54,7 +55,9 @@ class Peers:
 
     def state(self, known: CloneState | None = None, wait_ms: int = 0) -> CloneState:
         """Return the state of the clone, after waiting up to ``wait_ms`` for it to differ from ``known``."""
-        reply = self._link.request("clone", self._clone, msgspec.json.encode(known).decode(), str(wait_ms))
+        reply = self._link.request(
+            "clone", self._clone, msgspec.json.encode(known, enc_hook=encodable).decode(), str(wait_ms)
+        )
         return msgspec.json.decode(reply or "", type=CloneState)
 
     def register(self, position: DataPosition | None = None) -> None:
@@ -110,7 +113,7 @@ class Peers:
         with self._lock:
             member = replace(self._member, **changes)
             if not self._left.is_set():
-                text = msgspec.json.encode(member).decode()
+                text = msgspec.json.encode(member, enc_hook=encodable).decode()
                 self._link.request("set", "", "reboot", member_attribute(self._clone), text, "")
             self._member = member
 

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.messages import encodable
 from clussvc.resources.cloud.provider import Fault, ProviderError, Reading, Write
 from clussvc.resources.cloud.settings import CloudSettings
 from clussvc.resources.types.network.cloud.providers import PROVIDERS
@@ -64,7 +65,7 @@ class ApiProcess:
     def _request(self, write: Write | None) -> Reading:
         try:
             connection = self._connection or self._start()
-            connection.send(msgspec.json.encode(write))
+            connection.send(msgspec.json.encode(write, enc_hook=encodable))
             reading, fault, message = msgspec.json.decode(connection.recv(DATAGRAM_BYTES_MAX), type=Reply)
         except (OSError, msgspec.DecodeError, ClusterError) as error:
             self.close()
@@ -93,7 +94,7 @@ class ApiProcess:
         ):
             raise ConnectionRefusedError("another process has connected")
         self._connection.settimeout(REPLY_TIMEOUT_S)
-        self._connection.send(msgspec.json.encode(self._settings))
+        self._connection.send(msgspec.json.encode(self._settings, enc_hook=encodable))
         return self._connection
 
 
@@ -122,7 +123,7 @@ def main(name: str) -> None:
                     provider.write(write)
             except ProviderError as error:
                 reply = Reading(), error.fault, error.message
-            connection.send(msgspec.json.encode(reply))
+            connection.send(msgspec.json.encode(reply, enc_hook=encodable))
 
 
 if __name__ == "__main__":

@@ -105,7 +105,7 @@ def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
             name = found[1]
             yield from (f"{list_name} has {name}, {why}" for rule, why in _REFUSED.items() if re.fullmatch(rule, name))
             if list_name == "BackupOptions" and _SECRET.fullmatch(name):
-                yield f"BackupOptions has the secret {name}; put it into BackupSecrets (--secret-file {name}=FILE)"
+                yield f"BackupOptions has the secret {name}; put it into BackupSecrets, with --secret-file"
     if stanza and not pairs(values, "BackupOptions").get("repo1-path", "").startswith("/"):
         yield "BackupOptions names no repository; give an absolute path as repo1-path (--repository)"
 
