@@ -20,3 +20,9 @@ def _current_failure_analysis(monkeypatch):
 def _caller_is_named_root(monkeypatch):
     """Give changes the same author, whoever runs the tests."""
     monkeypatch.setattr(roles, "pwd", SimpleNamespace(getpwuid=lambda _: pwd.getpwuid(0)))
+
+
+@pytest.fixture(autouse=True)
+def _restarts_are_not_watched(monkeypatch):
+    """Save two seconds for each instance. tests/operations covers that wait, with a virtual clock."""
+    monkeypatch.setattr("clussvc.operations.kinds.rolling_restart.STABLE_FOR_S", 0)

@@ -46,6 +46,10 @@ class RestartStep:
     """The joint restarts that resources of the instance are waiting for."""
     last_host_of: tuple[str, ...]
     """The farms that have no other serving host, for all ports or for one rule."""
+    failed_ms: int
+    """When a resource of the instance last failed on that node, or 0. A quick restart hides that from ``online``."""
+    failure: str
+    """The name of that resource and the cause."""
 
 
 def restart_steps(config: Config, group: Group) -> list[RestartStep]:
@@ -64,6 +68,7 @@ def restart_steps(config: Config, group: Group) -> list[RestartStep]:
         node = config.node_name(instance.owned)
         own = [user for user, replicas in users if any(each.group == instance.id for each in replicas)]
         local = [user for user in own if config.groups[user.group].owned == instance.owned]
+        failed_ms, failure = _last_failure(config, instance)
         step = RestartStep(
             group=instance.name,
             node=node,
@@ -75,6 +80,8 @@ def restart_steps(config: Config, group: Group) -> list[RestartStep]:
                 _joint_restart(config, each) for each in config.resources_of(instance.id) if outdated_settings(each)
             ),
             last_host_of=tuple(farm.resource.name for farm in own_farms if _is_last_host(farm, node)),
+            failed_ms=failed_ms,
+            failure=failure,
         )
         serves = any(node in farm.serving() for farm in own_farms)
         ranked.append(((any(user.term for user in local), step.online, serves, bool(local)), step))
@@ -92,6 +99,16 @@ def _joint_restart(config: Config, host: Resource) -> JointRestart:
         properties=tuple(outdated_settings(host)),
         obstacle=problem and f"{problem} {MASTER_REMEDY}",
     )
+
+
+def _last_failure(config: Config, instance: Group) -> tuple[int, str]:
+    failures = [
+        (failure.last_ms, f"{resource.name}: {failure.detail}")
+        for resource in config.resources_of(instance.id)
+        for failure in resource.failures
+        if failure.node == instance.owned
+    ]
+    return max(failures, default=(0, ""))
 
 
 def _is_last_host(farm: Farm, node: str) -> bool:

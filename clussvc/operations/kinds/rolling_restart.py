@@ -13,12 +13,14 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.owners import Owner
 from clussvc.operations import waits
-from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
+from clussvc.operations.cluster import POLL_INTERVAL_S, Cluster, Failed, Outcome, WaitState
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
 
 IN_SYNC_FOR_S: Final = 1.0
 """How long the replicas must stay in sync. The primary polls them, so its report can be older than a quick restart."""
+STABLE_FOR_S: Final = 2.0
+"""How long a restarted instance must stay online. A program with a bad command line is online until it exits."""
 INCOMPLETE: Final = "restart-incomplete"
 """The error code of a restart that was made, but whose groups have failed or are not online yet."""
 
@@ -161,7 +163,9 @@ def restart_together(run: Run, planned: Row) -> None:
     if not run.state.get("restarted_together"):
         run.progress(planned["announcement"])
         run.change_many([api.resource.restart(name) for name in groups], restarted_together=True)
-    waits.require(waits.wait_until_online(run, sorted(set(groups.values())), _limit_s(run)), "", INCOMPLETE)
+    instances = sorted(set(groups.values()))
+    waits.require(waits.wait_until_online(run, instances, _limit_s(run)), "", INCOMPLETE)
+    waits.require(_stays_online(run, instances), "", INCOMPLETE)
 
 
 def restart_instance(run: Run, planned: Row) -> None:
@@ -173,6 +177,7 @@ def restart_instance(run: Run, planned: Row) -> None:
         _move_users_away(run, planned)
         run.progress(f"Restarting '{planned['name']}' on {planned['node']}...")
     _require(_restart_once(run, planned))
+    _require(_stays_online(run, [planned["group"]]))
     # A replica that had failed must catch up too, before one of those that are in sync stops.
     if planned["in_sync"] or (run.state["in_sync"] and not planned["online"]):
         _await_in_sync(run, planned["parent"], [planned["group"]])
@@ -205,6 +210,24 @@ def _restart_once(run: Run, planned: Row) -> Outcome:
         dependents = waits.online_dependents(run, [group])
         run.change(_restart_of(planned["kind"], planned["name"]), restarted=group, source=source, dependents=dependents)
     return waits.wait_until_restarted(run, group, run.state["source"], run.state["dependents"], _limit_s(run))
+
+
+def _stays_online(run: Run, instances: Sequence[str]) -> Outcome:
+    """Watch instances that have just come online, and fail as soon as one fails or stops."""
+    until_s = run.now_s() + STABLE_FOR_S
+    known_ms: dict[str, int] = {}
+    while True:
+        for instance in instances:
+            row: Row = next(iter(run.call(api.group.restart_steps(instance))), {})
+            failed_ms = row.get("failed_ms", 0)  # Release 0.3.0 does not report failures here.
+            has_failed = failed_ms > known_ms.setdefault(instance, failed_ms)
+            if has_failed or not row.get("online"):
+                cause = row["failure"] if has_failed else waits.wait_for(run, "group online", [instance], 0).reason
+                problem = f"'{instance}' did not stay online after its restart."
+                return Outcome(WaitState.FAILED, f"{problem} {cause.rstrip('.')}.")
+        if run.now_s() >= until_s:
+            return Outcome(WaitState.DONE)
+        run.sleep(POLL_INTERVAL_S)
 
 
 def _await_in_sync(run: Run, parent: str, instances: Collection[str]) -> None:
