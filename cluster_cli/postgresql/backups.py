@@ -7,7 +7,9 @@ from typing import Any
 
 from clussvc import api
 from clussvc.model.user_input import units
+from clussvc.operations.cluster import Failed
 from clussvc.operations.kinds.postgresql.backup_setup import HOOKS, backup_node
+from clussvc.operations.kinds.postgresql.jobs import UNREACHABLE
 from clussvc.operations.kinds.postgresql.repository import BACKUP_TYPES, finished_backup, other_repository, time_text
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import GROUP, TEXT, Choice, Number, Word
@@ -69,7 +71,14 @@ def backup(session: Session, group: str, kind: str | None) -> Screen:
         return Screen(
             text=f"The {BACKUP_TYPES[kind]} backup would be taken on {node}.", data={"type": kind, "node": node}
         )
-    taken = database.job(node, "backup.take", kind=kind)
+    try:
+        taken = database.job(node, "backup.take", kind=kind)
+    except Failed as failed:
+        if failed.code != UNREACHABLE:
+            raise
+        problem = f"{node} is unreachable, so the backup may not have finished. It is not started again."
+        remedy = f"Repeat the command as soon as {database.group} has a primary on any node."
+        raise Failed(failed.status, f"{problem} {remedy}", failed.code) from failed
     return Screen(text=finished_backup(taken), data=taken)
 
 

@@ -36,16 +36,19 @@ def prepared_access(prepare):
     return access
 
 
+def run_command(directory, *words):
+    """Run ``cluster`` against the server on the socket ``s`` in that directory."""
+    runner = click.testing.CliRunner(env={"CLUSSVC_SOCKET": f"{directory}/s", "CLUSSVC_CONFIG": f"{directory}/none"})
+    return runner.invoke(main, words)
+
+
 @functools.cache
 def _prepared(prepare):
     access = FakeAccess()
     with tempfile.TemporaryDirectory() as directory, AdminServer(access, Path(directory) / "s"):
-        runner = click.testing.CliRunner(
-            env={"CLUSSVC_SOCKET": f"{directory}/s", "CLUSSVC_CONFIG": f"{directory}/none"}
-        )
 
         def cluster(*words):
-            result = runner.invoke(main, words)
+            result = run_command(directory, *words)
             assert result.exit_code == 0, result.output
 
         prepare(access, cluster)

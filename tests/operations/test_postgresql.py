@@ -5,9 +5,10 @@ import contextlib
 import pytest
 
 from clussvc import api
+from clussvc.admin.server import AdminServer
 from clussvc.operations.cluster import Failed, Interrupted
 from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, new_groups
-from tests.operations.harness import ObservedDriver
+from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion
 
 RESTORE = api.postgresql.restore("SQL", name="point", node="NODE2")
@@ -173,3 +174,16 @@ def test_bad_arguments_start_nothing(world, start):
 
     assert refused.value.code == "bad-argument"
     assert not world.access.config().operations
+
+
+def test_a_backup_whose_node_is_lost_does_not_need_that_node_again(world, tmp_path):
+    inquire = world.access.inquire
+    world.access.inquire = lambda asked, nodes=(): (
+        {nodes[0]: {"silent": "it is unreachable"}} if "start" in asked else inquire(asked, nodes)
+    )
+
+    with AdminServer(world.access, tmp_path / "s"):
+        result = run_command(tmp_path, "postgresql", "backup", "SQL")
+
+    assert result.exit_code == 1
+    assert "has a primary on any node" in " ".join(result.output.split())
