@@ -84,7 +84,7 @@ def setup_backups(
 
 @OBJECT.operation(Role.ADMINISTRATOR, "postgresql.reinit")
 def reinit(group: str, node: str) -> OperationRow:
-    """**Delete the data** of one replica, and start it. It then copies the primary or a backup."""
+    """**Delete the data** of one replica, and wait until it has copied the primary or a backup."""
 
 
 @OBJECT.operation(Role.ADMINISTRATOR, "postgresql.update")

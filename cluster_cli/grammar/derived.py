@@ -33,8 +33,18 @@ def object_of(word: str) -> ObjectSpec:
         for name, parameter, _ in _options(command):
             declared = modifier(name, f":{parameter.kind.name.upper()}" if parameter.kind else "", parameter.help)
             modifiers[name] = modifiers.get(name, declared).of(*modifiers.get(name, declared).actions, actions[-1].name)
-    options = (*actions, *modifiers.values(), WAIT.of(*ANY_ACTION), _YES, REASON, WHAT_IF, HELP)
+    waiting = [WAIT.of(*ANY_ACTION)]
+    if any(declared.name == WAIT.name for declared in actions):
+        actions, waiting = [*map(_with_seconds, actions)], []
+    options = (*actions, *modifiers.values(), *waiting, _YES, REASON, WHAT_IF, HELP)
     return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, SUBJECTS[word].help)
+
+
+def _with_seconds(declared: OptionSpec) -> OptionSpec:
+    """Let an action named ``wait`` take the argument of the modifier that it hides."""
+    if declared.name != WAIT.name:
+        return declared
+    return declared.of(WAIT.name, argument=WAIT.argument, argument_help=WAIT.argument_help)
 
 
 def _plain(spelling: str) -> str:

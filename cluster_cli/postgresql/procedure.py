@@ -25,10 +25,12 @@ def perform(
     *,
     has_limit: bool = False,
     checked: Callable[[Mapping[str, Any]], Start] | None = None,
+    until: Callable[[OperationRow], bool] | None = None,
 ) -> Screen:
     """Check, have the risks confirmed, and run the operation. --timeout and --no-wait apply only with ``has_limit``.
 
-    ``checked`` returns the final request for the details of the check.
+    ``checked`` returns the final request for the details of the check. ``until`` ends the wait for an operation that
+    has a result, and goes on.
     """
     session.busy("Checking...")
     with session.client.call_timeout(CHECK_TIMEOUT_S):
@@ -42,7 +44,7 @@ def perform(
         session.progress(printable(warning))
     final = checked(planned["details"]) if checked else start
     if not has_limit:
-        return _outcome(commands.operation.complete(session, final))
+        return _outcome(commands.operation.complete(session, final, until=until))
     session.on_risk = "proceed"
     return commands.operation.perform(session, final, _outcome)
 

@@ -22,7 +22,10 @@ def reinit(session: Session, group: str, node: str) -> Screen:
 
     This needs --force. The properties CloneFrom and CloneRateMB of the replica apply.
     """
-    screen = procedure.perform(session, api.postgresql.reinit(group, node))
+    # --timeout and --no-wait apply only to the copy, which begins when the operation has its first result.
+    has_limit = session.timeout_s is not None
+    start = api.postgresql.reinit(group, node)
+    screen = procedure.perform(session, start, until=lambda row: has_limit and bool(row["result"]))
     if session.whatif:
         return screen
     database = Database(session, group)

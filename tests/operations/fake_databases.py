@@ -61,8 +61,8 @@ class DatabaseScenario(Scenario):
     faults = (lose_coordinator, cancel)
     """These scenarios are long, and the others show that a deposed coordinator changes nothing."""
 
-    def __init__(self):
-        super().__init__(prepared_access(_create))
+    def __init__(self, prepare=_create):
+        super().__init__(prepared_access(prepare))
         self.disks = collections.defaultdict(lambda: {node: Disk() for node in NODES})
         self.jobs, self.failing, self.terms, self.is_quiet = [], {}, {}, False
         self.outside = Data("existing")

@@ -79,7 +79,7 @@ class OperationHandler(Handler):
             self.catch_up()  # It may have just been started through another node.
         operation = find_operation(self.access.config().operations, number)
         if operation is None:
-            raise Refused(operation_not_found(number))
+            raise Refused(operation_not_found(self.access.config(), number))
         return operation
 
     def _can_catch_up(self) -> bool:

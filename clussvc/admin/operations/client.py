@@ -40,6 +40,7 @@ def perform(
     in_client: bool = False,
     show: Callable[[str], None] = lambda _: None,
     started: Callable[[OperationRow], None] = lambda _: None,
+    until: Callable[[OperationRow], bool] = lambda _: False,
 ) -> OperationRow:
     """Start an operation, pass its progress sentences to ``show``, and return it when it ends or after ``limit_s``.
 
@@ -50,7 +51,7 @@ def perform(
     if version.get("level", 0) >= OPERATIONS_LEVEL and not in_client:
         row = client.send(start, request_id=request_id, reason=reason)
         started(row)
-        return follow(client, row, limit_s=limit_s, show=show)
+        return follow(client, row, limit_s=limit_s, show=show, until=until)
     with as_refusal():
         operation = planning.new_operation(ClientConnection(client), *_parts(start), lambda _: None, in_client=True)
     reason = (reason or operation.description) if "level" in version else ""
@@ -66,9 +67,17 @@ def preview(client: ClusterClient, start: Start) -> OperationPreview:
 
 
 def follow(
-    client: ClusterClient, row: OperationRow, *, limit_s: float | None = None, show: Callable[[str], None]
+    client: ClusterClient,
+    row: OperationRow,
+    *,
+    limit_s: float | None = None,
+    show: Callable[[str], None],
+    until: Callable[[OperationRow], bool] = lambda _: False,
 ) -> OperationRow:
-    """Show the progress of an operation until it ends or ``limit_s`` has passed. A lost connection is opened again."""
+    """Show the progress of an operation until it ends, ``limit_s`` has passed or ``until`` is true of it.
+
+    A lost connection is opened again.
+    """
     until_s = math.inf if limit_s is None else time.monotonic() + limit_s
     connection = ClientConnection(client, RECONNECT_S if limit_s is None else min(limit_s, RECONNECT_S))
     notes, shown = [*client.notes], 0
@@ -78,7 +87,7 @@ def follow(
             show(line)
         shown = row["line_count"]
         left_s = until_s - time.monotonic()
-        if row["ended"] or left_s <= 0:
+        if until(row) or row["ended"] or left_s <= 0:
             client.notes[:] = notes  # The new ones describe moments that have passed.
             return row
         with as_refusal():

@@ -60,7 +60,7 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
     """Request the cancellation. The version stays, because the current runner carries it out."""
     operation = find_operation(config.operations, update.number)
     if operation is None:
-        return operation_not_found(update.number)
+        return operation_not_found(config, update.number)
     if operation.needs_attention:
         records = _event(config, operation, "dismissed", "is no longer reported as a problem.")
         return Accepted(config=_with_operation(config, replace(operation, dismissed=True)), records=records)
@@ -99,8 +99,11 @@ def lock_refusal(config: Config, locks: Iterable[Lock]) -> Report | None:
     )
 
 
-def operation_not_found(number: int) -> Report:
+def operation_not_found(config: Config, number: int) -> Report:
     """No operation has that number."""
+    if not any(0 < number < operation.number for operation in config.operations):
+        template = "There is no operation {number}. List the operations with 'cluster operation list'."
+        return Report.of("operation-not-found", 1168, template, number=number)
     template = "There is no operation {number}. Only the latest {kept} finished operations are kept."
     return Report.of("operation-not-found", 1168, template, number=number, kept=FINISHED_KEPT)
 

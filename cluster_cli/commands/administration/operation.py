@@ -25,6 +25,9 @@ from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow
 
+Until = Callable[["OperationRow"], bool]
+"""Tells whether the command may stop following a running operation."""
+
 _NUMBER: Final = argument("number", Number("operation", 1))
 
 
@@ -40,10 +43,12 @@ def perform(session: Session, start: Start, finished: Callable[[OperationRow], S
     return _outcome(_follow(session, start, session.limit_s()), finished)
 
 
-def complete(session: Session, start: Start, *, limit_s: float | None = None, in_client: bool = False) -> OperationRow:
+def complete(
+    session: Session, start: Start, *, limit_s: float | None = None, in_client: bool = False, until: Until | None = None
+) -> OperationRow:
     """Run an operation that the command has previewed and confirmed itself. Raises CommandFailed unless it succeeds."""
     session.sent.append(Change(*start))
-    row = _follow(session, start, limit_s, in_client=in_client)
+    row = _follow(session, start, limit_s, in_client=in_client, until=until)
     _require_no_error(row)
     return row
 
@@ -53,16 +58,22 @@ def plan_of(session: Session, start: Start) -> OperationPreview:
     return client.preview(session.client, start)
 
 
-def _follow(session: Session, start: Start, limit_s: float | None, *, in_client: bool = False) -> OperationRow:
+def _follow(
+    session: Session, start: Start, limit_s: float | None, *, in_client: bool = False, until: Until | None = None
+) -> OperationRow:
     session.begin_change()
-    numbers: list[int] = []
+    latest: list[OperationRow] = []
 
     def started(row: OperationRow) -> None:
-        numbers.append(row["number"])
+        latest.append(row)
         if not row["ended"]:
             session.operation_runs(row["number"])
 
-    with _left_running(session, numbers):
+    def is_enough(row: OperationRow) -> bool:
+        latest[:] = [row]
+        return until is not None and until(row)
+
+    with _left_running(session, latest):
         return client.perform(
             session.client,
             start,
@@ -72,6 +83,7 @@ def _follow(session: Session, start: Start, limit_s: float | None, *, in_client:
             in_client=in_client,
             show=session.progress,
             started=started,
+            until=is_enough,
         )
 
 
@@ -81,34 +93,34 @@ def _preview(session: Session, planned: OperationPreview) -> Screen:
     for risk in planned["risks"]:
         session.require_force(risk)
     session.change_many([Change(*change) for change in planned["changes"]])
-    lines = [f"The {planned['description']} would have these steps: {', '.join(planned['steps'])}."]
+    lines = [f"The {planned['description']} would have these steps: {', '.join(map(_step_name, planned['steps']))}."]
     text = "\n".join([*lines, *(f"Warning: {risk}" for risk in planned["risks"]), "Nothing was changed."])
     return Screen(text=text, data={**planned, **planned["details"], "done": text})
 
 
 @contextlib.contextmanager
-def _left_running(session: Session, numbers: Sequence[int]) -> Iterator[None]:
+def _left_running(session: Session, rows: Sequence[OperationRow]) -> Iterator[None]:
     """Tell the user how to get back to an operation if the command loses sight of it."""
     try:
         yield
     except (KeyboardInterrupt, ClusterError, CommandRefused):
-        for number in numbers:
+        for row in rows:
             session.request = ""  # The start is known to have taken effect.
-            session.print_warning(f"\n{how_to_continue(number)}")
+            session.print_warning(f"\n{how_to_continue(row)}")
         raise
 
 
-def how_to_continue(number: int) -> str:
-    return (
-        f"Operation {number} continues in the cluster. Follow it with 'cluster operation wait {number}', or roll it "
-        f"back with 'cluster operation cancel {number}'."
-    )
+def how_to_continue(row: OperationRow) -> str:
+    """Return the commands for an operation that is still running."""
+    number = row["number"]
+    cancel_ = f", or cancel it with 'cluster operation cancel {number}'" if row["can_cancel"] else ""
+    return f"Operation {number} continues in the cluster. Follow it with 'cluster operation wait {number}'{cancel_}."
 
 
 def _outcome(row: OperationRow, finished: Callable[[OperationRow], Screen]) -> Screen:
     if not row["ended"]:
         started = f"The {row['description']} runs as operation {row['number']}."
-        return Screen(text=started, data=row, status=STATUS_PENDING, failure=how_to_continue(row["number"]))
+        return Screen(text=started, data=row, status=STATUS_PENDING, failure=how_to_continue(row))
     _require_no_error(row)
     return finished(row)
 
@@ -142,6 +154,10 @@ def _steps(row: OperationRow) -> str:
     return f"{row['steps_done']}/{len(row['steps'])}"
 
 
+def _step_name(step: str) -> str:
+    return " ".join("WAL" if word == "wal" else word for word in step.split("_"))
+
+
 @query("operation show")
 @_NUMBER
 def show(session: Session, number: int) -> Screen:
@@ -150,17 +166,20 @@ def show(session: Session, number: int) -> Screen:
 
 
 def _details(session: Session, row: OperationRow) -> Screen:
+    remaining = [_step_name(step) for step in row["steps"][row["steps_done"] :]]
     facts = [
         ("Operation", f"{row['number']}: {row['description']}"),
         ("Status", row["status"]),
         ("Started", f"{render.utc(row['started_ms'])} UTC by {row['author']}"),
         ("Reason", row["reason"]),
         ("Ended", f"{render.utc(row['ended_ms'])} UTC" if row["ended"] else ""),
-        ("Steps", f"{_steps(row)} ({', '.join(row['steps'])})"),
+        ("Steps", f"{_steps(row)} done"),
+        ("Stopped at" if row["error"] else "Current step", "".join(remaining[:1])),
+        ("Next steps", "" if row["error"] else ", ".join(remaining[1:])),
         ("Locks", [] if row["ended"] else row["locks"]),
         ("Cancelled by", row["cancelled_by"]),
         ("Error", row["error"] and row["error"]["message"]),
-        ("Left behind", row["left_behind"]),
+        ("Remedy", row["left_behind"]),
     ]
     progress = ["", "Progress:", *(f"  {terminal.cell(line)}" for line in row["lines"])] if row["lines"] else []
     return Screen(text="\n".join([*tables.facts(facts, session.paint), *progress]), data=row)

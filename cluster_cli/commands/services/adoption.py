@@ -37,7 +37,7 @@ def adopt(session: Session, names: Sequence[str]) -> Screen:
     else:
         row = operation.complete(session, start, limit_s=limit_s)
         if not row["ended"]:
-            message = f"The adoption has not finished yet. {operation.how_to_continue(row['number'])}"
+            message = f"The adoption has not finished yet. {operation.how_to_continue(row)}"
             raise CommandFailed(STATUS_PENDING, message, "not-adopted")
         lines.append("The running services were adopted. Check them, then run: cluster maintenance off")
     return Screen(text="\n".join(lines), data=data | {"changed": bool(data["groups"]) and not session.whatif})

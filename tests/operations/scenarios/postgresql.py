@@ -40,13 +40,25 @@ class RestoreIntoNewGroup(DatabaseScenario):
             self.assert_serves("restored", group="COPY")
 
 
+def _create_with_reader(access, cluster):
+    addresses = "address=192.0.2.50/24", "read=192.0.2.51/24"
+    cluster("group", "SQL", "/create", "/node:NODE1", "/template:postgresql-ha", *addresses)
+    cluster("group", "SQL", "/online")
+    access.report_in_sync("SQL Primary", "NODE1", "NODE2", "NODE3")
+    cluster("group", "SQL Read", "/online:NODE3")
+
+
 class Reinit(DatabaseScenario):
+    def __init__(self):
+        super().__init__(_create_with_reader)
+
     def start(self):
         return api.postgresql.reinit("SQL", "node3")
 
     def check(self, row):
         self.assert_serves("old")
-        assert bool(self.value("Discard")) == (row["status"] == "succeeded")
+        assert self.value("Discard") or "discard_data" in row["steps"][row["steps_done"] :]
+        assert not self.value("Discard") or "stop_replica" in row["steps"][: row["steps_done"]]
 
 
 class BackupSetup(DatabaseScenario):

@@ -1,18 +1,28 @@
-"""The replacement of one replica's data. It ends when the replica has been started, and begins to copy."""
+"""The replacement of one replica's data.
+
+It has no point of no return, because a copy can take hours, and a cancellation must be able to release the locks. The
+replica then goes on copying by itself.
+"""
 
 from __future__ import annotations
 
-from typing import Final
+import contextlib
+from typing import Any, Final
 
 from clussvc import api
-from clussvc.operations.cluster import Outcome, WaitState
-from clussvc.operations.kind import Kind, Plan, Planner, Step
+from clussvc.model.operations import OPERATIONS_LEVEL
+from clussvc.operations import waits
+from clussvc.operations.cluster import Failed, Outcome, WaitState
+from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.kinds.postgresql import groups
 from clussvc.operations.kinds.postgresql.database import database_of, failure, lock_database
 from clussvc.operations.kinds.postgresql.reports import set_outcome
 from clussvc.operations.run import Run
 
 OUT_OF_SYNC_TIMEOUT_S: Final = 30.0
+MOVE_TIMEOUT_S: Final = 60.0
+ROUND_MS: Final = 3_000
+"""How often the progress of the copy is queried."""
 
 
 def plan(cluster: Planner, group: str, node: str) -> Plan:
@@ -34,14 +44,40 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
             "no-data",
         )
     effect = f"The data in {replica['data']} on {node} would be deleted and replaced."
+    warnings = []
+    if set(database.names("in_sync")) - {database.owner} == {node}:
+        warnings.append(f"{node} has the last replica in sync. Until one is again, {database.group} cannot fail over.")
+    steps: list[tuple[Action, Any]] = [(move_readers, None), (stop_replica, None), (discard_data, replica["code"])]
+    # A client that runs the steps itself could not return before their end, as --no-wait requires.
+    if cluster.call(api.cluster.version()).get("level", 0) >= OPERATIONS_LEVEL:
+        steps.append((copy_data, None))
     return Plan(
         description=f"reinitialisation of the replica of {database.group} on {node}",
-        steps=[(stop_replica, None), (discard_data, replica["code"])],
+        steps=steps,
         state={"group": database.group, "node": node, "instance": instance},
-        risks=[effect],
-        notes=[effect],
+        risks=[effect, *warnings],
+        warnings=[f"Warning: {warning}" for warning in warnings],
+        notes=[effect, *(f"Warning: {warning}" for warning in warnings)],
         details={"group": database.group, "node": node},
     )
+
+
+def move_readers(run: Run, _: None) -> None:
+    """Move the groups that would fail without the replica. One that cannot move does not prevent the repair."""
+    database, moved = database_of(run), run.state.get("moved", [])
+    users = [user for row in run.call(api.group.restart_steps(run.state["instance"])) for user in row["move_first"]]
+    for user in users:
+        if user == database.group or user in moved:
+            continue
+        run.progress(f"Moving resource group '{user}' away from {run.state['node']}...")
+        try:
+            target = run.call(api.node.best_target(user)) or None
+            run.change(api.group.move(user, target), moved=[*moved, user])
+        except Failed as failed:
+            run.progress(f"'{user}' was not moved: {failed.message}")
+        moved = run.state.get("moved", [])
+    if moved:
+        waits.wait_until_online(run, moved, MOVE_TIMEOUT_S)
 
 
 def stop_replica(run: Run, _: None) -> None:
@@ -61,17 +97,42 @@ def stop_replica(run: Run, _: None) -> None:
 
 
 def discard_data(run: Run, code: str) -> None:
-    """Allow the replica to replace its data."""
+    """Allow the replica to replace its data, and start it."""
     database, node = database_of(run), run.state["node"]
-    run.change(database.change_of({"Discard": code}))
+    if run.state["stopped"]:
+        run.change_many([database.change_of({"Discard": code}), api.group.online(run.state["instance"])], stopped=False)
     set_outcome(run, {"group": database.group, "node": node}, f"The replica on {node} is being rebuilt.")
 
 
+def copy_data(run: Run, _: None) -> None:
+    """Wait until the replica is online, and report the progress of its copy."""
+    group, node, instance = (run.state[key] for key in ("group", "node", "instance"))
+    run.progress(f"Rebuilding the replica on {node}. From here on, a cancellation ends only the wait.")
+    while True:
+        answer = run.call(api.cluster.progress("group online", [instance], ROUND_MS))
+        if not waits.rows_of(run, [instance])[0]["wanted"]:
+            raise failure(f"{instance} was taken offline before it was rebuilt. Start it to continue.")
+        if answer["progress"] == "done":
+            break
+        if answer["final"]:
+            raise failure(f"{instance} did not come online: {answer['why']}")
+        with contextlib.suppress(Failed):
+            _report_copy(run, group, node)
+        run.sleep(waits.PAUSE_S)
+    set_outcome(run, {"group": group, "node": node}, f"The replica on {node} has new data.")
+
+
+def _report_copy(run: Run, group: str, node: str) -> None:
+    for server in run.call(api.group.health(group))["database"]["nodes"]:
+        if server["node"] == node and server["clone_percent"] is not None:
+            run.progress(f"Copying the data to {node}: {server['clone_percent'] // 10 * 10}%...")
+
+
 def start_replica(run: Run) -> None:
-    """Start the replica again, with or without its data."""
+    """Start the replica again if it has kept its data."""
     if run.state.get("stopped"):
         run.change(api.group.online(run.state["instance"]))
 
 
-_STEPS: Final = (Step(stop_replica), Step(discard_data, point_of_no_return="Repeat the command."))
+_STEPS: Final = (Step(move_readers), Step(stop_replica), Step(discard_data), Step(copy_data))
 KINDS: Final = (Kind(api.postgresql.reinit, plan, _STEPS, start_replica),)
