@@ -1,6 +1,7 @@
 """Conflicts, failures and lost nodes in the operations on PostgreSQL databases."""
 
 import contextlib
+from dataclasses import replace
 
 import pytest
 
@@ -10,6 +11,14 @@ from clussvc.operations.cluster import Failed, Interrupted
 from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, new_groups
 from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion
+
+
+from clussvc.global_update.result import with_resources
+from clussvc.model.resources.replicas import WalHistory, WalPosition
+from clussvc.operations.cluster import Failed, Interrupted
+from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, new_groups
+from tests.operations.harness import ObservedDriver
+from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade
 
 RESTORE = api.postgresql.restore("SQL", name="point", node="NODE2")
 
@@ -187,3 +196,48 @@ def test_a_backup_whose_node_is_lost_does_not_need_that_node_again(world, tmp_pa
 
     assert result.exit_code == 1
     assert "has a primary on any node" in " ".join(result.output.split())
+
+
+def current_step(world):
+    operation = world.access.config().operations[-1]
+    return [*(step.name for step in operation.steps), ""][operation.progress.position]
+
+
+def record_position(world):
+    """Leave the position in force, as a forced promotion does while the group has no owner."""
+    config = world.access.config()
+    history = WalHistory(position=WalPosition(system="1", timeline=1, offset=100))
+    world.access._config = with_resources(config, [replace(config.resource_named("SQL Primary"), history=history)])
+
+
+def required_position(world):
+    return world.access.config().resource_named("SQL Primary").history.position
+
+
+@pytest.mark.parametrize(
+    ("scenario", "start"),
+    [
+        (DatabaseScenario, RESTORE),
+        (DatabaseScenario, api.postgresql.upgrade("SQL", 18)),
+        (RollbackOfUpgrade, api.postgresql.roll_back_upgrade("SQL")),
+    ],
+)
+def test_a_confirmation_without_effect_is_repeated(scenario, start):
+    world = scenario()
+
+    def lose_confirmations(driver, is_before):
+        if current_step(world) in ("commit_exchange", "exchange_data"):
+            record_position(world)
+
+    assert world.finish(world.send(start)["number"], lose_confirmations)["status"] == "succeeded"
+    assert required_position(world) is None
+
+
+def test_data_that_were_promoted_meanwhile_are_not_confirmed_again(world):
+    def promote(driver, is_before):
+        if current_step(world) == "start_database" and not world.primary():
+            record_position(world)
+            world.disks["SQL"]["NODE2"].data = Data("restored")
+
+    assert world.finish(world.send(RESTORE)["number"], promote)["status"] == "succeeded"
+    assert len(world.events("copies.forced")) == 1

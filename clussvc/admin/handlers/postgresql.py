@@ -37,6 +37,7 @@ class PostgreSQLHandler(Handler):
     def describe(self, group: str) -> DatabaseParts:
         config, (service, replica) = self.config, self._database(group)
         primary, own = service.primary, config.groups[service.primary.group]
+        position = primary.history.position if primary.history else None
         readers = [
             config.groups[each.group]
             for each in config.resources.values()
@@ -51,6 +52,7 @@ class PostgreSQLHandler(Handler):
             "started_groups": [each.name for each in (service.group, own, *readers) if each.persistent_state],
             "owner": "" if own.owned is None else config.node_name(own.owned),
             "term": primary.term,
+            "position": f"{position.system}:{position.timeline}:{position.offset}" if position else "",
             "level": config.level,
             "nodes": [
                 {

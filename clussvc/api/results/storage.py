@@ -26,6 +26,8 @@ class DatabaseParts(TypedDict):
     started_groups: list[str]
     owner: str
     term: int
+    position: str
+    """The WAL position that a node must have reached to be promoted; empty if there is none."""
     level: int
     nodes: list[DatabaseNode]
 

@@ -209,7 +209,12 @@ def start_database(run: Run, _: None) -> None:
     """Start the database with the exchanged data."""
     database, state = database_of(run), run.state
     journal = state["journal"]
-    groups.start(run, database, journal["node"])
+
+    def has_new_data(node: str) -> bool:
+        stored = database.job(node, "restore.inspect")["journal"] if node == journal["node"] else {}
+        return bool(stored) and (stored["stamp"], stored["phase"]) == (journal["stamp"], "installed")
+
+    groups.start(run, database, journal["node"], has_new_data)
     for group in database.reader_groups:
         if group in journal["groups"]:
             run.change(api.group.online(group))

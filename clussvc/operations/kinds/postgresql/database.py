@@ -41,6 +41,8 @@ class Database:
         """The groups that are meant to be online, in the order in which to start them."""
         self.owner: str = parts["owner"]
         self.term: int = parts["term"]
+        self.position: str = parts.get("position", "")
+        """The WAL position that a promotion requires. Release 0.3.0 does not report it."""
         self.nodes: Sequence[Mapping[str, Any]] = parts["nodes"]
         """Each has ``name``, ``up``, ``in_sync`` and ``role``: primary, replica, or empty if no server is online."""
 

@@ -13,6 +13,9 @@ from clussvc.operations.kinds.postgresql.database import Database, failure
 from clussvc.operations.kinds.postgresql.jobs import NODE_RETURN_S, UNREACHABLE
 from clussvc.operations.run import Run
 
+HasNewData = Callable[[str], bool]
+"""Returns whether a node has the data that the operation has put in place, and they have not been promoted yet."""
+
 
 def stop(run: Run, database: Database, *groups: str) -> None:
     """Take these groups offline, or by default the readers, the primary and the replicas, in that order."""
@@ -43,17 +46,17 @@ def start_as_before(run: Run, database: Database, before: Mapping[str, Any]) -> 
             request_start(run, group)
 
 
-def start(run: Run, database: Database, preferred: str) -> None:
+def start(run: Run, database: Database, preferred: str, has_new_data: HasNewData | None = None) -> None:
     """Start all replicas and a primary: on the preferred node, unless only another one is up and in sync."""
     request_start(run, database.replica_group)
     database.refresh()
     candidates = database.names("in_sync") or [preferred]
     await_any(run, database, candidates)
     able = [name for name in database.names("up") if name in candidates]
-    start_primary(run, database, preferred if preferred in able or not able else able[0])
+    start_primary(run, database, preferred if preferred in able or not able else able[0], has_new_data)
 
 
-def start_primary(run: Run, database: Database, node: str) -> None:
+def start_primary(run: Run, database: Database, node: str, has_new_data: HasNewData | None = None) -> None:
     """Start the replica on a node and promote it, unless there is a primary."""
     database.refresh()
     if database.primary_node:
@@ -64,14 +67,27 @@ def start_primary(run: Run, database: Database, node: str) -> None:
     request_start(run, instance)
     _wait(run, database, [node], lambda: _online(run, instance))
     if not database.primary_node:
+        _confirm_again(run, database, has_new_data)
         request_start(run, database.group, node)
-    await_primary(run, database)
+    await_primary(run, database, has_new_data)
 
 
-def await_primary(run: Run, database: Database) -> None:
+def _confirm_again(run: Run, database: Database, has_new_data: HasNewData | None) -> None:
+    """Repeat a forced promotion that has left the WAL position of the replaced data in force.
+
+    That happens if the group had no owner at the time, for example because the cluster was stopping.
+    """
+    node = database.owner
+    is_held_back = database.position and not database.primary_node and database.names("in_sync") == [node]
+    if has_new_data and is_held_back and has_new_data(node):
+        run.change(api.resource.force_leader(database.primary, node))
+
+
+def await_primary(run: Run, database: Database, has_new_data: HasNewData | None = None) -> None:
     """Wait until the group is online with a primary on any node."""
 
     def poll() -> Outcome:
+        _confirm_again(run, database, has_new_data)
         outcome = _online(run, database.group)
         if outcome.state is WaitState.DONE and not database.primary_node:
             return Outcome(WaitState.FAILED, f"{database.group} has no primary. Bring it online.")

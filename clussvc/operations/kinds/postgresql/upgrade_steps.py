@@ -135,7 +135,8 @@ def exchange_data(run: Run, _: None) -> None:
     if not record["back"] and not database.node(node)["in_sync"]:
         raise failure(f"{node} has fallen out of sync. Bring {database.group} online, and wait for it.")
     # A start by hand before the exchange would have recorded a position that these data lack.
-    record.update(run, only_candidate, phase="start")
+    database.refresh()
+    record.update(run, only_candidate, phase="start", replaced_position=database.position)
 
 
 def _exchange_on(database: Database, record: Record, node: str, use: str, *, is_primary: bool, system: int = 0) -> str:
@@ -146,8 +147,12 @@ def _exchange_on(database: Database, record: Record, node: str, use: str, *, is_
 def start_primary(run: Run, _: None) -> None:
     """Start the database with its primary alone."""
     database, record = _open_unchanged(run)
+
+    def has_new_data(node: str) -> bool:
+        return bool(node == record["node"] and database.position == record.values.get("replaced_position"))
+
     if record.phase == "start":
-        groups.start_primary(run, database, record["node"])
+        groups.start_primary(run, database, record["node"], has_new_data)
         for group in record["readers"]:
             groups.request_start(run, group, database.primary_node)
         record.update(run, phase="finish", analyzed=record["back"], backed_up=False)
