@@ -48,6 +48,8 @@ class Caller:
     token: str = ""
     """The hash of the API token that the call was made with."""
     over_http: bool = False
+    operation: int = 0
+    """The number of the operation whose step makes the request; 0 for a client."""
 
 
 def caller_by_uid(uid: int, gid: int) -> Caller:

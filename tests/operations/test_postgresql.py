@@ -241,3 +241,19 @@ def test_data_that_were_promoted_meanwhile_are_not_confirmed_again(world):
 
     assert world.finish(world.send(RESTORE)["number"], promote)["status"] == "succeeded"
     assert len(world.events("copies.forced")) == 1
+
+
+@pytest.mark.parametrize(
+    "deletion",
+    [
+        api.resource.delete("SQL Primary"),
+        api.cluster.change_many([*map(api.resource.delete, ("SQL Primary", "SQL IP")), api.group.delete("SQL")]),
+    ],
+)
+def test_nothing_is_deleted_from_a_locked_group(world, deletion):
+    number = run_until(world, RESTORE, "restore.install")
+
+    with pytest.raises(Failed, match=r"Operation 1 \(restore of SQL\)"):
+        world.send(deletion)
+
+    assert world.finish(number)["status"] == "succeeded"

@@ -1,14 +1,28 @@
-"""The note on an ordinary change to an object that an operation has locked."""
+"""Ordinary changes to an object that an operation has locked. A deletion is refused, and others get a note."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
-from clussvc.global_update.updates import Batch, SetClusterProperties, Update
+from clussvc.global_update.apply.operations import lock_refusal
+from clussvc.global_update.updates import Batch, DeleteGroup, DeleteResource, SetClusterProperties, Update
 from clussvc.model.config import Config
 from clussvc.model.operations import Lock, find_holder, running
+from clussvc.model.reports import Report
 
 _TIMING_PROPERTIES = {"timingprofile", "minimumlease", "maximumlease"}
+
+
+def deletion_refusal(config: Config, update: Update, own_operation: int) -> Report | None:
+    """Refuse to delete a locked group or one of its resources, except for the operation that has the lock."""
+    others = tuple(operation for operation in running(config.operations) if operation.number != own_operation)
+    if not others:
+        return None
+    parts = update.updates if isinstance(update, Batch) else (update,)
+    deletions = (part for part in parts if isinstance(part, DeleteGroup | DeleteResource))
+    locks = [lock for deletion in deletions for lock in _objects_of(config, deletion)]
+    return lock_refusal(replace(config, operations=others), locks)
 
 
 def lock_notes(config: Config, update: Update) -> list[str]:

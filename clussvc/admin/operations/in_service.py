@@ -72,7 +72,8 @@ class ServiceDriver(HandlerConnection):
     """Runs one operation for as long as this node is the coordinator and holds the record's current version."""
 
     def __init__(self, access: ClusterAccess, operation: Operation, handlers: Mapping[str, type[Handler]]) -> None:
-        caller = Caller(who=operation.author.who, role=find_role(operation.role), address=operation.author.place)
+        author, role = operation.author, find_role(operation.role)
+        caller = Caller(who=author.who, role=role, address=author.place, operation=operation.number)
         super().__init__(cast("ClusterAccess", _FencedAccess(access, self)), caller, handlers)
         self._cluster, self._operation = access, operation
         self._next_progress: Progress | None = None
