@@ -86,6 +86,8 @@ class Progress:
     lines: tuple[str, ...] = ()
     """The latest progress sentences."""
     line_count: int = 0
+    awaited: tuple[str, ...] = ()
+    """The unreachable nodes for which the current action is waiting."""
     result: str = "{}"
     """JSON."""
     error: Failure | None = None
@@ -116,6 +118,8 @@ class Operation:
     version: int = 0
     """Raised whenever the progress is saved. Only the holder of the current version can save or change anything."""
     cancelled_by: str = ""
+    given_up: tuple[str, ...] = ()
+    """The nodes for which it no longer waits, because it was cancelled when it could not roll back."""
     dismissed: bool = False
     """An administrator has dealt with what it left behind."""
     started_ms: int = 0

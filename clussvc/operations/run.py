@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Any, Final, Protocol
 
@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.api.requests import Change, Plain, Query, R
 from clussvc.model.operations import Operation, Progress
 from clussvc.model.security.redaction import Redactor
+from clussvc.model.suggestions import command
 from clussvc.operations.arguments import require_size
 from clussvc.operations.cluster import Cancelled, Cluster, Connection
 
@@ -44,6 +45,8 @@ class Run(Cluster):
         self._driver, self._redactor = driver, redactor
         self.arguments = arguments
         """All arguments of the start request by name, as JSON values."""
+        self.attempts_left = 1
+        """How often the current action may still be tried, including this time."""
 
     @property
     def state(self) -> Plain:
@@ -92,6 +95,33 @@ class Run(Cluster):
         if progress.lines[-1:] != (sentence,):
             lines = (*progress.lines, sentence)[-LINES_KEPT:]
             self._driver.commit(replace(progress, lines=lines, line_count=progress.line_count + 1))
+
+    def waits_for(self, nodes: Collection[str], limit_s: float) -> bool:
+        """Report a wait for any of these unreachable nodes. Return False if a cancellation has ended that wait."""
+        operation = self.current()
+        if set(nodes) <= set(operation.given_up):
+            return False
+        self._set_awaited(tuple(nodes))
+        limit = f"up to {limit_s * self.attempts_left:.0f} s"
+        remedy = f" To stop waiting: {command('operation', 'cancel', str(operation.number))}"
+        self.progress(f"Waiting for {' or '.join(nodes)}, for {limit}.{remedy if operation.number else ''}")
+        return True
+
+    def end_wait(self) -> None:
+        """Record that no node is awaited any more."""
+        self._set_awaited(())
+
+    def _set_awaited(self, nodes: tuple[str, ...]) -> None:
+        progress = self.current().progress
+        if progress.awaited != nodes:
+            self._driver.commit(replace(progress, awaited=nodes))
+
+    def explain_rollback(self, sentence: str) -> None:
+        """Add the state that a rollback has reached to the operation's error, once."""
+        error = self.current().progress.error
+        if error is not None and "rollback_explained" not in self.state:
+            error = replace(error, message=f"{error.message} {self.clean(sentence)}")
+            self._driver.commit(replace(self._with_state({"rollback_explained": True}), error=error))
 
     def set_result(self, **values: Any) -> None:
         """Add JSON values to the result, which every user can read."""

@@ -50,7 +50,7 @@ def next_step(operation: Operation) -> Next | None:
 
 def progress_after(operation: Operation, phase: Phase, failure: Failure | None) -> Progress:
     """Return the progress after an action has succeeded or finally failed."""
-    progress = operation.progress
+    progress = replace(operation.progress, awaited=())
     match phase:
         case Phase.DO if failure is None:
             return replace(progress, position=progress.position + 1)
@@ -84,7 +84,7 @@ def run_to_end(driver: Driver, log_defect: Callable[[], None]) -> None:
             driver.commit(progress_after(run.current(), action.phase, failure))
         except Aborted as aborted:
             failure = Failure(code=aborted.code, status=aborted.status, message=run.clean(aborted.message))
-            driver.commit(replace(driver.record().progress, error=failure))
+            driver.commit(replace(driver.record().progress, error=failure, awaited=()))
         except Cancelled:
             operation = driver.record()
             message = f"The {operation.description} was cancelled by {operation.cancelled_by}."
@@ -95,7 +95,9 @@ def run_to_end(driver: Driver, log_defect: Callable[[], None]) -> None:
 def _try_action(run: Run, kind: Kind, action: Next, log_defect: Callable[[], None]) -> Failure | None:
     """Perform an action, repeatedly if there is no way back, and return its last failure."""
     failure = None
-    for attempt in range(1 if run.current().can_cancel else ATTEMPTS_MAX):
+    attempts = 1 if run.current().can_cancel else ATTEMPTS_MAX
+    for attempt in range(attempts):
+        run.attempts_left = attempts - attempt
         if attempt:
             run.sleep(RETRY_PAUSE_S)
         try:

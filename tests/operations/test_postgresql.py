@@ -257,3 +257,29 @@ def test_nothing_is_deleted_from_a_locked_group(world, deletion):
         world.send(deletion)
 
     assert world.finish(number)["status"] == "succeeded"
+
+
+def crash_at(world, step, *, cancels=False):
+    """Run a restore whose node crashes before a step. Return its row, and how long it has taken."""
+    number, times_s = world.send(RESTORE)["number"], [0]
+
+    def at_point(driver, is_before):
+        if current_step(world) == step and world.access.config().node_named("NODE2").up:
+            world.access.kill("NODE2")
+        if cancels and times_s[-1] < 10 <= driver.now_s():
+            world.send(api.operation.cancel(number))
+        times_s.append(driver.now_s())
+
+    return world.finish(number, at_point), max(times_s)
+
+
+@pytest.mark.parametrize(("step", "status"), [("install_data", "rolled-back"), ("commit_exchange", "failed")])
+def test_a_cancellation_ends_the_wait_for_a_node_as_its_limit_would(step, status):
+    waited, waited_s = crash_at(DatabaseScenario(), step)
+    cancelled, cancelled_s = crash_at(DatabaseScenario(), step, cancels=True)
+
+    assert cancelled_s < 20 and waited_s >= 100
+    assert cancelled["status"] == waited["status"] == status
+    assert (cancelled["error"], cancelled["left_behind"]) == (waited["error"], waited["left_behind"])
+    assert "Waiting for NODE2, for up to 300 s. To stop waiting: cluster operation cancel 1" in waited["lines"]
+    assert ("SQL runs again on NODE1" in waited["error"]["message"]) == (status == "rolled-back")

@@ -239,8 +239,10 @@ def test_an_upgrade_survives_crashes_of_nodes_and_of_the_command(database, upgra
         database.boot(primary)
         database.cluster.wait_all_up()
         third.crash()
-        waiting = f"Waiting for {third.name}..."
-        wait_until(lambda: last_operation(other).get("progress") == waiting, "only that node is missing", limit_s=120)
+        waiting = f"Waiting for {third.name}, for up to"
+        wait_until(
+            lambda: waiting in last_operation(other).get("progress", ""), "only that node is missing", limit_s=120
+        )
         client.wait_for(10, since_s=time.monotonic())
         database.boot(third)
         assert "succeeded" == (row := await_operation(other))["status"], row

@@ -69,6 +69,11 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
         return Report.of(
             "operation-ended", _INVALID_STATE, template, number=update.number, state=operation.status.value
         )
+    if operation.progress.awaited and not operation.can_cancel:
+        awaited = operation.progress.awaited
+        records = _event(config, operation, "cancelling", f"no longer waits for {', '.join(awaited)}.")
+        given_up = tuple(sorted({*operation.given_up, *awaited}))
+        return Accepted(config=_with_operation(config, replace(operation, given_up=given_up)), records=records)
     if operation.cancelled_by:
         return Accepted(config=config)
     if not operation.can_cancel:

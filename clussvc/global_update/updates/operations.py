@@ -29,7 +29,7 @@ class SaveOperation:
 @tagged("CancelOperation")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CancelOperation:
-    """Make a running operation roll back, or dismiss what a finished one has left behind."""
+    """Make a running operation roll back or stop waiting for a node, or dismiss what a finished one has left behind."""
 
     number: int
     who: str

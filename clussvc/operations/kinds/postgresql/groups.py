@@ -44,6 +44,14 @@ def start_as_before(run: Run, database: Database, before: Mapping[str, Any]) -> 
     for group in before["started"]:
         if group not in database.started_groups:
             request_start(run, group)
+    explain_rollback(run, database)
+
+
+def explain_rollback(run: Run, database: Database) -> None:
+    """Add to the error of an operation that the database is back, if it is."""
+    database.refresh()
+    if database.primary_node:
+        run.explain_rollback(f"{database.group} runs again on {database.primary_node}, with the data it had before.")
 
 
 def start(run: Run, database: Database, preferred: str, has_new_data: HasNewData | None = None) -> None:
@@ -136,12 +144,16 @@ def _wait(run: Run, database: Database, nodes: Collection[str], poll: Callable[[
     def poll_if_present() -> Outcome:
         nonlocal present_s
         database.refresh()
+        is_down = not any(name in nodes for name in database.names("up"))
+        if not is_down:
+            run.end_wait()
         if any(name in nodes for name in database.names("up", "group")):
             present_s = run.now_s()
             return poll()
-        if run.now_s() - present_s >= NODE_RETURN_S:
+        if run.now_s() - present_s >= NODE_RETURN_S or (is_down and not run.waits_for(nodes, NODE_RETURN_S)):
             raise failure(f"{database.group} needs {names}, which is down or has no replica. Start it.", UNREACHABLE)
-        run.progress(f"Waiting for {names}...")
+        if not is_down:
+            run.progress(f"Waiting for a replica on {names}...")
         return Outcome(WaitState.PENDING)
 
     require(run.wait(poll_if_present))

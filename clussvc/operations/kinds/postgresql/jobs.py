@@ -92,8 +92,13 @@ def _follow(cluster: Cluster, node: str, start: Query[Plain], poll: Query[Plain]
             limit_s = NODE_RETURN_S if isinstance(cluster, Run) else _UNREACHABLE_S if request is poll else 0
             if failed.code not in (UNREACHABLE, "no-quorum") or cluster.now_s() - answered_s >= limit_s:
                 raise
-            sentence = f"Waiting for {node}, which does not answer..."
+            if isinstance(cluster, Run) and failed.code == UNREACHABLE and not cluster.waits_for([node], limit_s):
+                raise
+            show(f"Waiting for {node}, which does not answer...")
+            sentence = ""
         else:
+            if isinstance(cluster, Run):
+                cluster.end_wait()
             if "progress" not in state:
                 return state
             request, answered_s = poll, cluster.now_s()

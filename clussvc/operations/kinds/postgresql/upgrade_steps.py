@@ -106,6 +106,7 @@ def abandon_upgrade(run: Run, _: None) -> None:
             groups.request_start(run, group)
         record.update(run, phase="done", back=True, keep_as="")
         run.progress(abandoned_text(database, record))
+        groups.explain_rollback(run, database)
 
 
 def abandoned_text(database: Database, record: Record) -> str:
