@@ -45,10 +45,15 @@ class Disk:
         self.data = self.sets.pop(use) if use else None
 
 
-def _create(access, cluster):
-    cluster("group", "SQL", "/create", "/node:NODE1", "/template:postgresql-ha", "address=192.0.2.50/24")
+def _create(access, cluster, *more):
+    cluster("group", "SQL", "/create", "/node:NODE1", "/template:postgresql-ha", "address=192.0.2.50/24", *more)
     cluster("res", "SQL Replica", "/priv", "BackupStanza=SQL", "BackupOptions=repo1-path=/srv")
     cluster("group", "SQL", "/online")
+
+
+def create_with_reader(access, cluster):
+    _create(access, cluster, "read=192.0.2.51/24")
+    cluster("group", "SQL Read", "/online")
 
 
 def new_groups(name):
@@ -179,6 +184,7 @@ class Jobs:
         self.disk.data, self.disk.journal = replace(self.disk.data, is_promoted=False), {**journal, "inode": 1}
 
     def restore_set_aside(self, journal):
+        self.disk.journal = {}
         if journal["keep_as"] not in self.disk.sets:
             self._exchange(journal["use"] if journal["use"] in self.disk.records else "", journal)
 
@@ -195,7 +201,8 @@ class Jobs:
         self.disk.sets.pop(label, None)
 
     def replica_inspect(self):
-        return {"data": "/data", "code": "12345678", "obstacle": ""}
+        is_restored = bool(self.disk.data) and not self.disk.data.is_promoted
+        return {"data": "/data", "code": "" if is_restored else "12345678", "obstacle": "", "is_restored": is_restored}
 
     def backup_check_setup(self, changes):
         return {"archive_mode": "off", "archive_command": "", "system": "1", "has_wal": False, "now_s": 1}

@@ -16,7 +16,7 @@ from tests.operations.scenarios.postgresql import Promotion
 from clussvc.global_update.result import with_resources
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.operations.cluster import Failed, Interrupted
-from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, new_groups
+from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, create_with_reader, new_groups
 from tests.operations.harness import ObservedDriver
 from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade
 
@@ -283,3 +283,24 @@ def test_a_cancellation_ends_the_wait_for_a_node_as_its_limit_would(step, status
     assert (cancelled["error"], cancelled["left_behind"]) == (waited["error"], waited["left_behind"])
     assert "Waiting for NODE2, for up to 300 s. To stop waiting: cluster operation cancel 1" in waited["lines"]
     assert ("SQL runs again on NODE1" in waited["error"]["message"]) == (status == "rolled-back")
+
+
+def test_reinit_keeps_a_restored_backup_that_was_never_promoted(world):
+    world.disks["SQL"]["NODE2"].data = Data("restored", is_promoted=False)
+    world._replicate = lambda: None
+    world.access.report_in_sync("SQL Primary", "NODE1", "NODE3")
+
+    assert world.run(api.postgresql.reinit("SQL", "NODE2"))["status"] == "succeeded"
+
+    assert world.kept() == [[], ["restored"], []]
+    assert world.disks["SQL"]["NODE2"].data is None and not world.value("Discard")
+
+
+def test_an_undo_without_the_restoring_node_starts_the_readers_and_names_reinit():
+    world = DatabaseScenario(create_with_reader)
+    crash_at(world, "commit_exchange", cancels=True)
+    undo = api.postgresql.undo_restore("SQL")
+
+    assert "cluster postgresql reinit SQL NODE2" in world.send(api.operation.preview(undo))["warnings"][-1]
+    assert world.run(undo)["status"] == "succeeded"
+    assert "SQL Read" in world.parts()["started_groups"]

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.model.suggestions import command
 from clussvc.operations.cluster import Aborted, Failed
 from clussvc.operations.kind import Action, Plan, Step
 from clussvc.operations.kinds.postgresql import groups
@@ -70,16 +71,22 @@ class DataSets:
 
     def warnings(self) -> list[str]:
         """Describe what happens to the nodes that are down."""
-        text = "{} is down, so its data are not kept: they are rewound or replaced when it returns."
-        return [text.format(node["name"]) for node in self.database.nodes if not node["up"]]
+        return [
+            f"{node['name']} is down, so its data are not kept: they are rewound or replaced when it returns. If its"
+            f" replica fails instead, run: {command('postgresql', 'reinit', self.database.group, node['name'])}"
+            for node in self.database.nodes
+            if not node["up"]
+        ]
 
     def state(self) -> dict[str, Any]:
         """Return the part of the initial state that describes the nodes."""
+        record = Record(self.database, RESTORE_RECORD)  # The journal's node may be down.
+        recorded_groups = record.values.get("groups", []) if record.phase == "exchange" else []
         return {
             "group": self.database.group,
             "has_data": self.has_data,
             "up": [*self.states],
-            "earlier_groups": self.unfinished.get("groups", []),
+            "earlier_groups": self.unfinished.get("groups", recorded_groups),
         }
 
     def plan_continuation(self, request: Mapping[str, Any]) -> Plan | None:
@@ -129,7 +136,7 @@ def stop_database(run: Run, _: None) -> None:
         journal["groups"] = [*database.started_groups, *state["earlier_groups"]]
         run.save(journal=journal, before=groups.snapshot(database), record=record.values)
     database.job(state["node"], "restore.begin", journal=run.state["journal"])
-    record.update(run, phase="exchange")
+    record.update(run, phase="exchange", groups=run.state["journal"]["groups"])
     groups.stop(run, database)
 
 

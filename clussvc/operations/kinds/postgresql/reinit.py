@@ -15,7 +15,7 @@ from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome, WaitState
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.kinds.postgresql import groups
-from clussvc.operations.kinds.postgresql.database import database_of, failure, lock_database
+from clussvc.operations.kinds.postgresql.database import database_of, failure, lock_database, start_time
 from clussvc.operations.kinds.postgresql.reports import set_outcome
 from clussvc.operations.run import Run
 
@@ -36,7 +36,8 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
     replica = database.job(node, "replica.inspect")
     if replica["obstacle"]:
         raise failure(f"{node}: {replica['obstacle']}.", "not-supported")
-    if not instance or not replica["code"]:
+    is_restored = replica.get("is_restored")
+    if not instance or not (replica["code"] or is_restored):
         wal = database.properties().get("WalFolder") or "its WAL directory"
         raise failure(
             f"{node} has no replica's data to replace. To build it, make sure that {replica['data']}, {wal} and the"
@@ -44,10 +45,14 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
             "no-data",
         )
     effect = f"The data in {replica['data']} on {node} would be deleted and replaced."
+    replacement: tuple[Action, Any] = (discard_data, replica["code"])
+    if is_restored:
+        effect = f"The restored backup in {replica['data']} on {node} would be set aside and replaced."
+        replacement = (keep_restored_data, None)
     warnings = []
     if set(database.names("in_sync")) - {database.owner} == {node}:
         warnings.append(f"{node} has the last replica in sync. Until one is again, {database.group} cannot fail over.")
-    steps: list[tuple[Action, Any]] = [(move_readers, None), (stop_replica, None), (discard_data, replica["code"])]
+    steps: list[tuple[Action, Any]] = [(move_readers, None), (stop_replica, None), replacement]
     # A client that runs the steps itself could not return before their end, as --no-wait requires.
     if cluster.call(api.cluster.version()).get("level", 0) >= OPERATIONS_LEVEL:
         steps.append((copy_data, None))
@@ -104,6 +109,16 @@ def discard_data(run: Run, code: str) -> None:
     set_outcome(run, {"group": database.group, "node": node}, f"The replica on {node} is being rebuilt.")
 
 
+def keep_restored_data(run: Run, _: None) -> None:
+    """Set aside a restored backup that was never promoted, and start the replica. It may exist nowhere else."""
+    database, node, label = database_of(run), run.state["node"], f"before-reinit-{start_time(run)}"
+    if run.state["stopped"]:
+        database.job(node, "restore.set_aside", journal={"use": "", "keep_as": label, "in_sync": [], "owner": ""})
+        run.progress(f"The restored backup on {node} is kept as {label}.")
+        run.change(api.group.online(run.state["instance"]), stopped=False)
+    set_outcome(run, {"group": database.group, "node": node, "kept": label}, f"The replica on {node} is being rebuilt.")
+
+
 def copy_data(run: Run, _: None) -> None:
     """Wait until the replica is online, and report the progress of its copy."""
     group, node, instance = (run.state[key] for key in ("group", "node", "instance"))
@@ -134,5 +149,5 @@ def start_replica(run: Run) -> None:
         run.change(api.group.online(run.state["instance"]))
 
 
-_STEPS: Final = (Step(move_readers), Step(stop_replica), Step(discard_data), Step(copy_data))
+_STEPS: Final = (Step(move_readers), Step(stop_replica), Step(discard_data), Step(keep_restored_data), Step(copy_data))
 KINDS: Final = (Kind(api.postgresql.reinit, plan, _STEPS, start_replica),)

@@ -222,7 +222,9 @@ class Conversion:
 
         def show(line: str) -> None:
             if line.endswith(" ok"):
-                context.progress(f"pg_upgrade has finished: {line.removesuffix('ok').strip()}")
+                context.progress(
+                    f"pg_upgrade is running; its last completed step is: {line.removesuffix('ok').strip()}"
+                )
 
         context.progress("Running pg_upgrade")
         environment = {"PGCTLTIMEOUT": "86400", "PGOPTIONS": session_options(version_of(layout.data))}

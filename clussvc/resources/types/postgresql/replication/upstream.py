@@ -130,6 +130,8 @@ class Upstream:
         discard = self.discard_command()
         promote = "promote them with 'cluster resource promote', or " if may_lead else ""
         remedy = promote + (f"replace them: {discard}" if discard else "move them away")
+        if not discard and origin_of(self._layout) is Origin.RESTORE:
+            remedy = f"{promote}set them aside with 'cluster postgresql reinit'"
         message = f"the data in {self._layout.data} {problem}. They are kept; {remedy}"
         self._resource.log_error(message)  # Also logged, because a long failure text is truncated.
         return ClusterError("data-unusable", message)
