@@ -19,6 +19,7 @@ from clussvc.health.databases import database_report
 from clussvc.health.group_problems import is_serving
 from clussvc.health.link_problems import is_excluded, link_rows
 from clussvc.health.model import RESTART_PENDING, Health, Problem, worst
+from clussvc.health.operation_problems import problems_of_other_groups
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
@@ -84,7 +85,8 @@ def cluster_report(
 
 def group_report(found: Assessment, group: Group) -> GroupReport:
     """Describe one group with its resources and problems, including those of the cluster that determine its health."""
-    general = [each for each in found.problems if each.kind == "cluster"]
+    unrelated = problems_of_other_groups(found.config, found.config.groups[group.instance_of or group.id].name)
+    general = [each for each in found.problems if each.kind == "cluster" and each not in unrelated]
     if found.in_maintenance(group):
         owners = {found.config.node_name(each.owner) for each in (group, *found.config.instances_of(group.id))}
         general += (each for each in found.problems if each.code == "maintenance-mode" and each.kind == "node")

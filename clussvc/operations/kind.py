@@ -24,8 +24,11 @@ class Step:
     do: Action
     undo: Action | None = None
     """Reverts the step, which may have been done wholly, partly or not at all. None if it needs no reverting."""
-    point_of_no_return: str = ""
-    """From the start of this step on, nothing is undone. The text tells the user what to do after a failure."""
+    point_of_no_return: str | Callable[[str, Mapping[str, Any]], str] = ""
+    """From the start of this step on, nothing is undone. The text tells the user what to do after a failure.
+
+    A function makes that text from the kind's name and the public arguments.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

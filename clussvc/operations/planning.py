@@ -33,14 +33,16 @@ def new_operation(
     planner = Planner(connection, require_free, is_preview=False)
     plan = _plan(planner, declared, arguments)
     known, steps = kind_of(declared).steps, []
+    shown = public(declared, arguments)
     for action, parameter in plan.steps:
         step = known[action.__name__]
+        remedy = step.point_of_no_return
         steps.append(
             PlannedStep(
                 name=action.__name__,
                 parameter=json.dumps(parameter),
                 has_undo=step.undo is not None,
-                remedy=step.point_of_no_return,
+                remedy=remedy(declared.name, json.loads(shown)) if callable(remedy) else remedy,
             )
         )
     state = json.dumps(plan.state)
@@ -49,7 +51,7 @@ def new_operation(
     return Operation(
         kind=declared.name,
         description=redactor_of(declared, arguments).redact(plan.description)[:SENTENCE_LENGTH_MAX],
-        arguments=public(declared, arguments),
+        arguments=shown,
         packed_arguments=packed,
         locks=tuple(planner.locks),
         steps=tuple(steps),

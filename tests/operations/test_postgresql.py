@@ -304,3 +304,27 @@ def test_an_undo_without_the_restoring_node_starts_the_readers_and_names_reinit(
     assert "cluster postgresql reinit SQL NODE2" in world.send(api.operation.preview(undo))["warnings"][-1]
     assert world.run(undo)["status"] == "succeeded"
     assert "SQL Read" in world.parts()["started_groups"]
+
+
+def test_a_dismissed_restore_is_still_a_problem_with_both_commands(world):
+    fail(world, "restore.set_aside")
+    row = world.run(RESTORE)
+    world.send(api.operation.cancel(row["number"]))
+
+    for remedy in (row["left_behind"], problems(world)["operation-unfinished"]["next_step"]):
+        assert "`cluster postgresql restore SQL --name point --node NODE2`" in remedy
+        assert "`cluster postgresql restore SQL --undo`" in remedy
+
+
+def test_a_failed_rollback_must_be_repeated_and_concerns_no_other_group():
+    world = RollbackOfUpgrade()
+    world.send(api.group.create("OTHER"))
+    fail(world, "upgrade.exchange")
+    world.run(world.start())
+
+    problem = problems(world)["operation-unfinished"]
+    assert problem["summary"] == "The rollback of the upgrade of SQL has not finished"
+    assert "repeat the rollback with `cluster postgresql upgrade SQL --rollback`" in problem["next_step"]
+    for group in ("SQL", "OTHER"):
+        codes = [problem["code"] for problem in world.send(api.group.health(group))["problems"]]
+        assert ("operation-incomplete" in codes) == (group == "SQL")

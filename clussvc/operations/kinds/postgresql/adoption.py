@@ -10,6 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.operations.cluster import Aborted, Cluster, Failed
+from clussvc.operations.database_commands import how_to_finish
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.kinds.postgresql import groups
 from clussvc.operations.kinds.postgresql.creation import READER_TYPE, Creation, create_once, group_exists
@@ -243,12 +244,11 @@ def move_data_out(run: Run, paths: Mapping[str, str]) -> None:
     )
 
 
-_REMEDY: Final = "Fix that and repeat the command to continue, or go back with --rollback."
 _STEPS: Final = (
     Step(check_adoption),
-    *(Step(step, point_of_no_return=_REMEDY) for step in (create_groups, move_data_in, start_adopted)),
+    *(Step(step, point_of_no_return=how_to_finish) for step in (create_groups, move_data_in, start_adopted)),
     Step(stop_adopted, restart_adopted),
-    Step(move_data_out, point_of_no_return="The database is offline. Fix that, and repeat the command."),
+    Step(move_data_out, point_of_no_return=how_to_finish),
 )
 _DISMISS: Final = dismissing(api.postgresql.adopt, api.postgresql.roll_back_adoption)
 KINDS: Final = (

@@ -14,6 +14,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.suggestions import command
 from clussvc.operations.cluster import Aborted, Failed
+from clussvc.operations.database_commands import how_to_finish
 from clussvc.operations.kind import Action, Plan, Step
 from clussvc.operations.kinds.postgresql import groups
 from clussvc.operations.kinds.postgresql.database import (
@@ -29,10 +30,6 @@ from clussvc.operations.kinds.postgresql.reports import set_outcome
 from clussvc.operations.run import Run
 
 STAGED: Final = "restore"
-REMEDY: Final = (
-    "The database may be offline, and no data were removed. Repeat the command to continue, or go back with"
-    " 'cluster postgresql restore --undo'."
-)
 
 
 def node_states(database: Database, *, sizes: bool = False) -> dict[str, Any]:
@@ -243,5 +240,5 @@ def start_database(run: Run, _: None) -> None:
 IRREVERSIBLE_STEPS: Final = (install_data, commit_exchange, start_database)
 STEPS: Final = (
     Step(stop_database, restart_unchanged),
-    *(Step(step, point_of_no_return=REMEDY) for step in IRREVERSIBLE_STEPS),
+    *(Step(step, point_of_no_return=how_to_finish) for step in IRREVERSIBLE_STEPS),
 )

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc import api
+from clussvc.operations.database_commands import how_to_finish
 from clussvc.operations.kind import Kind, Plan, Planner, Step
 from clussvc.operations.kinds.postgresql import data_exchange, groups
 from clussvc.operations.kinds.postgresql.data_exchange import (
     IRREVERSIBLE_STEPS,
-    REMEDY,
     STAGED,
     DataSets,
     announced,
@@ -85,5 +85,5 @@ def cancel_restore(run: Run, _: None) -> None:
     set_outcome(run, {"group": database.group, "cancelled": True}, text)
 
 
-_STEPS: Final = (Step(cancel_restore, point_of_no_return=REMEDY), *data_exchange.STEPS)
+_STEPS: Final = (Step(cancel_restore, point_of_no_return=how_to_finish), *data_exchange.STEPS)
 KINDS: Final = (Kind(api.postgresql.undo_restore, plan, _STEPS, DISMISS),)

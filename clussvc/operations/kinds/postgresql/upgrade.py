@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.operations.database_commands import how_to_finish
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.kinds.postgresql import groups
 from clussvc.operations.kinds.postgresql.database import (
@@ -220,14 +221,13 @@ def turn_back(run: Run, _: None) -> None:
     record.update(run, only_candidate, phase="exchange", **rollback_values(run, node, run.state["label"]))
 
 
-_REMEDY: Final = "Fix that and repeat the command to continue, or go back with --rollback."
 _STEPS: Final = (
     Step(restart_old_version),
     Step(check_upgrade),
     Step(convert_data, abandon_upgrade),
     Step(remove_conversion),
     Step(stop_new_version, restart_new_version),
-    *(Step(step, point_of_no_return=_REMEDY) for step in (give_up_upgrade, turn_back, *IRREVERSIBLE_STEPS)),
+    *(Step(step, point_of_no_return=how_to_finish) for step in (give_up_upgrade, turn_back, *IRREVERSIBLE_STEPS)),
 )
 _DISMISS: Final = dismissing(api.postgresql.upgrade, api.postgresql.roll_back_upgrade)
 KINDS: Final = (
