@@ -7,17 +7,11 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.server import AdminServer
-from clussvc.operations.cluster import Failed, Interrupted
-from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, new_groups
-from tests.operations.harness import ObservedDriver, run_command
-from tests.operations.scenarios.postgresql import Promotion
-
-
 from clussvc.global_update.result import with_resources
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.operations.cluster import Failed, Interrupted
 from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, create_with_reader, new_groups
-from tests.operations.harness import ObservedDriver
+from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade
 
 RESTORE = api.postgresql.restore("SQL", name="point", node="NODE2")
