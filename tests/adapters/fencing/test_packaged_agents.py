@@ -154,7 +154,7 @@ def test_agents_accept_what_they_are_given() -> None:
 @pytest.mark.parametrize("agent", sorted(BELIEVED))
 def test_agents_without_status_require_verify_off(agent: str) -> None:
     refused = create(agent, least(agent), validates=False)
-    assert "/prop Verify=0" in refused["message"]
+    assert "set Verify=0" in refused["message"]
 
 
 def test_deprecated_parameter_names_are_aliases() -> None:

@@ -100,7 +100,7 @@ def test_a_failed_recovery_gives_the_code_that_replaces_the_data(node: Node) -> 
     detail = node.start_copy().detail
 
     assert "syntax error in history file: damaged. If the data are damaged" in detail
-    assert detail.endswith(f"/priv Discard={discard_code(node.home)}")
+    assert detail.endswith(f" Discard={discard_code(node.home)}")
 
 
 def test_a_failed_recovery_is_not_blamed_on_a_refused_client_or_on_an_earlier_run() -> None:
