@@ -6,6 +6,7 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.server import AdminServer
+from clussvc.health.replication import replications
 from clussvc.model.states import ResourceState
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kinds.postgresql import reinit
@@ -68,6 +69,15 @@ def test_a_cancellation_ends_only_the_wait(world):
 
     assert (row["status"], row["left_behind"]) == ("cancelled", "")
     assert world.send(api.group.status("SQL Replicas"))[0]["state"] == "Pending"
+
+
+def test_the_progress_of_the_copy_is_reported(world):
+    replica = replications(world.access.config())[0].replicas[2]
+    world.access.figures = lambda _: {(replica.node.id, replica.resource.id): {"clone_percent": 42}}
+
+    row = world.run_and_meanwhile(lambda driver: cancel(world, driver))
+
+    assert row["progress"] == "Copying the data to NODE3: 40%..."
 
 
 def test_the_wait_fails_if_the_replica_is_taken_offline(world):
