@@ -289,7 +289,7 @@ def test_a_second_service_and_a_second_cluster_are_refused(one: Machine) -> None
 
 
 def test_a_start_on_a_machine_that_is_not_a_node_names_the_remedy(machines: tuple[Machine, Machine]) -> None:
-    assert "/create" in machines[0].refused()
+    assert "cluster create NAME" in machines[0].refused()
 
 
 def token_for(machine: Machine, name: str, *more: str) -> str:

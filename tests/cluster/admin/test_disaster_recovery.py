@@ -56,7 +56,7 @@ def test_validate_create_back_up_and_recover(directory):
         sh(refusal.partition("To open them now, run: ")[2].splitlines()[0], two)
         lab.switch_ip(f"link set {two.port} mtu 1500")
         assert sh(create).count(" Up") == 2
-        assert "cluster SHOP /addnodes /nodes:" in sh(create, code=87)
+        assert "cluster node add HOST --ssh --cluster SHOP" in sh(create, code=87)
         assert "joined SHOP NODE2" in sh("cat /etc/told", two)
 
         (directory / "g.yaml").write_text(
