@@ -87,8 +87,8 @@ def _write(name: str | None, what: str, document: Any, text: str, session: Sessi
 def apply(session: Session, file: str, prune: bool) -> Screen:
     """Make the configuration match an exported file.
 
-    The FILE - is standard input. --dry-run shows the difference. With --wait or --timeout, the command waits for the
-    groups in which it starts resources, and fails if one does not come online.
+    The FILE - is standard input. --dry-run shows the difference. With --wait or --timeout, it fails unless the groups
+    in which it starts resources come online.
     """
     from cluster_cli import documents
 
