@@ -170,11 +170,9 @@ def _format_command(name: str) -> str:
 
 def startup(found: dict[str, Any]) -> str:
     """Render the response times of status commands."""
-    rows = [
-        [_format_command(one["program"]), *(str(one[name]) for name in ("median_ms", "min_ms", "max_ms", "cpu_ms"))]
-        for one in found["programs"]
-    ]
-    return markdown_table(["program", "median ms", "min ms", "max ms", "processor ms"], rows)
+    keys = ("median_ms", "min_ms", "max_ms", "cpu_ms", "ratio")
+    rows = [[_format_command(one["program"]), *(str(one.get(key, "")) for key in keys)] for one in found["programs"]]
+    return markdown_table(["program", "median ms", "min ms", "max ms", "processor ms", "ratio"], rows)
 
 
 def planning(found: dict[str, Any]) -> str:

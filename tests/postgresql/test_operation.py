@@ -86,7 +86,7 @@ def test_settings_are_applied_to_replicas_before_the_primary(database):
     database.cluster.wait_caught_up()
     problems = database.cluster.query("/health", on=primary)["problems"]
     (step,) = (each["next_step"] for each in problems if "cannot lower" in each["cause"])
-    database.command(*shlex.split(step.partition(": cluster ")[2]), "/wait:60")
+    assert primary.cluster(*shlex.split(step.partition(": cluster ")[2]), "--timeout", "60").returncode == 0
     wait_for_result(database, database.lab.nodes, "show max_connections", "90")
 
 

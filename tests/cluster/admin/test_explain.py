@@ -147,7 +147,8 @@ def test_explain_links_a_failure_to_a_configuration_change(cluster):
 
         reported = cluster.command("explain", app, "/changes").splitlines()[0]
         assert "from 'sleep 1000' to 'sleeep 1000'" in reported and "CHG-17" in reported and "likely cause" in reported
-        cluster.command(*shlex.split(reported.partition("Undo: cluster ")[2]))
+        undone = cluster.lab[1].cluster(*shlex.split(reported.partition("Undo: cluster ")[2]))
+        assert undone.returncode == 0, undone.stderr
         wait_until(
             lambda: "is online on" in cluster.command("explain", app), "the undo command has restored the resource"
         )
