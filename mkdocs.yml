@@ -147,6 +147,8 @@ nav:
       - man/clussvc.8.md
       - reference/resource-types.md
       - reference/writing-resources.md
+      - Plug-ins:
+          - plugins/index.md
       - reference/health-checks.md
       - reference/api.md
       - reference/http-api.md

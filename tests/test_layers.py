@@ -26,6 +26,7 @@ LAYERS = {
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
         "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
         "nlb.host.control_socket", "resources.monitor", "resources.sdk", "resources.types", "servers",
+        "plugin",
     ),
     SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service"),
 }  # fmt: skip
@@ -50,7 +51,8 @@ MAY_IMPORT = {
     "operations": {"api"},  # Steps reach the cluster only through requests.
     # Adapters.
     "resources.monitor": {"resources.types", "resources.sdk"},  # The monitor calls the entry points of types.
-    "resources.types": {"resources.sdk", "nlb.nic", "nlb.host.control_socket"},
+    "plugin": {"resources.types", "resources.sdk"},
+    "resources.types": {"plugin", "resources.sdk", "nlb.nic", "nlb.host.control_socket"},
     "resources.sdk": {"resources.types"},  # The base class has a public import path there.
     # Service.
     "balancer": {"nlb.host"},

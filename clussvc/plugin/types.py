@@ -1,0 +1,41 @@
+"""What a resource type needs: its base class, its declaration, the handle of its resource, and helpers."""
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.type_info import ResourceTypeInfo
+from clussvc.resources.types.base import (
+    CANNOT_ASK,
+    STILL_RUNNING,
+    Finished,
+    Process,
+    Provider,
+    Resource,
+    ResourceType,
+    text_property,
+)
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.needs import missing
+
+__all__ = [
+    "CANNOT_ASK",
+    "STILL_RUNNING",
+    "Activity",
+    "ClusterError",
+    "Evidence",
+    "ExclusiveClaim",
+    "Finished",
+    "Process",
+    "PropertyInfo",
+    "PropertyValue",
+    "Provider",
+    "Resource",
+    "ResourceType",
+    "ResourceTypeInfo",
+    "StateChangeReason",
+    "Trial",
+    "missing",
+    "text_property",
+]
