@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from clussvc.insight import candidates
-from clussvc.insight.findings import worst_first
-from clussvc.insight.network_paths import Networks, path_findings, paths_from
+from clussvc.diagnostics.validate import candidates
+from clussvc.diagnostics.validate.findings import worst_first
+from clussvc.diagnostics.validate.network_paths import Networks, path_findings, paths_from
 from clussvc.model.ids import NODES_MAX
 from clussvc.model.settings import find_profile
 from clussvc.setup.node_config import DEFAULT_PORT

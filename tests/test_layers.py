@@ -19,7 +19,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 
 LAYERS = {
     CORE: (
-        "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "insight", "health",
+        "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "diagnostics",
         "constraints", "api", "operations", "compat",
     ),
     ADAPTER: (
@@ -45,9 +45,8 @@ MAY_IMPORT = {
     "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
     "groups": {"membership", "quorum", "resources", "global_update", "constraints"},
     "core": {"membership", "quorum", "resources", "global_update", "groups"},
-    "health": {"operations", "membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
-    "insight": {"membership", "resources", "global_update", "groups", "health", "constraints"},
-    "api": {"groups", "health", "insight"},  # Their dataclasses declare some results.
+    "diagnostics": {"operations", "membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
+    "api": {"groups", "diagnostics"},  # Their dataclasses declare some results.
     "operations": {"api"},  # Steps reach the cluster only through requests.
     # Adapters.
     "resources.monitor": {"resources.types", "resources.sdk"},  # The monitor calls the entry points of types.
@@ -89,9 +88,9 @@ INTERFACES_MAY_IMPORT = (
 
 WORKS_WITHOUT_A_SERVICE = {
     "cluster_cli.console.identity": ("clussvc.comms.named_certificate",),
-    "cluster_cli.survey": ("clussvc.insight", "clussvc.setup.node_config"),
+    "cluster_cli.survey": ("clussvc.diagnostics", "clussvc.setup.node_config"),
     "cluster_cli.commands": (
-        "clussvc.insight",
+        "clussvc.diagnostics",
         "clussvc.global_update.checks.names",
         "clussvc.setup.node_config",
         "clussvc.setup.backup",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from clussvc.admin.farm_interfaces import shared_interface_refusal
-from clussvc.insight.findings import FAIL, WARNING, Finding
+from clussvc.diagnostics.validate.findings import FAIL, WARNING, Finding
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId

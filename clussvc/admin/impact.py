@@ -12,6 +12,7 @@ from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid, ready_target
+from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.values import Caution, Impact
@@ -28,7 +29,6 @@ from clussvc.groups.reporting.what_if import (
     project,
     readiness_warnings,
 )
-from clussvc.health.link_problems import indispensable_nodes
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId

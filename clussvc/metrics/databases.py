@@ -7,8 +7,8 @@ from typing import Final
 
 from prometheus_client.core import Metric
 
-from clussvc.health.assessment import Assessment
-from clussvc.health.databases import MODES, mode_of
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.status.databases import MODES, mode_of
 from clussvc.metrics.builder import FamilyBuilder
 
 _OF_NODES: Final = (

@@ -14,12 +14,12 @@ from dataclasses import dataclass, field
 from prometheus_client.core import Metric
 
 from clussvc import __version__
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.observed import node_state
+from clussvc.diagnostics.rules.link_problems import FAILED, indispensable_nodes, link_rows
+from clussvc.diagnostics.status.suspended import suspension_of
+from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.groups.reporting.status import GroupSummary, group_summary
-from clussvc.groups.reporting.suspended import suspension_of
-from clussvc.health.assessment import Assessment
-from clussvc.health.link_problems import FAILED, indispensable_nodes, link_rows
-from clussvc.health.observed import node_state
-from clussvc.health.tolerance import tolerance_obstacle
 from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.connections import connection_families

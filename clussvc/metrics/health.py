@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from clussvc.health.observed import observed
+from clussvc.diagnostics.observed import observed
 from clussvc.model.config import Config, Group
 from clussvc.model.states import GroupState, NodePhase
 from clussvc.model.view import LiveView

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from clussvc.health.assessment import Assessment
-from clussvc.health.replication import PRIMARY
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.rules.replication import PRIMARY
 from clussvc.metrics.builder import FamilyBuilder
 
 

@@ -22,10 +22,10 @@ from urllib.parse import unquote, urlsplit
 from prometheus_client import generate_latest
 from prometheus_client.core import Metric
 
-from clussvc.groups.reporting.resilience import ResilienceCache
-from clussvc.health.assessment import Assessment
-from clussvc.health.databases import database_nodes
-from clussvc.health.model import Health
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.model import Health
+from clussvc.diagnostics.resilience import ResilienceCache
+from clussvc.diagnostics.status.databases import database_nodes
 from clussvc.http_server import PLAIN_TEXT, HttpServer, Limits, Request, Response
 from clussvc.linux.net.freebind import bind_early
 from clussvc.metrics import health

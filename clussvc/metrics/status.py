@@ -12,10 +12,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from clussvc.constraints.capacity import Usage
-from clussvc.health.assessment import Assessment
-from clussvc.health.constraints.constraint_report import capacity_rows
-from clussvc.health.model import RESTART_PENDING, Health
-from clussvc.health.report import PROBLEMS_MAX
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.model import RESTART_PENDING, Health
+from clussvc.diagnostics.status.constraint_report import capacity_rows
+from clussvc.diagnostics.status.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space
 from clussvc.model.operations import running
 from clussvc.model.patching.runs import patch_runs

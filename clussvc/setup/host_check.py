@@ -8,11 +8,11 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.diagnostics.validate.host.facts import Needs, ServerFile
+from clussvc.diagnostics.validate.host.needs import admin_ports, node_needs, node_ports
+from clussvc.diagnostics.validate.host.report import machine_report
+from clussvc.diagnostics.validate.host.servers import SERVERS
 from clussvc.fencing.self_fence import parse_methods
-from clussvc.insight.host.facts import Needs, ServerFile
-from clussvc.insight.host.needs import admin_ports, node_needs, node_ports
-from clussvc.insight.host.report import machine_report
-from clussvc.insight.host.servers import SERVERS
 from clussvc.linux.host.inspection import inspect_host
 from clussvc.linux.host.reading import HostReader
 from clussvc.model.config import Config, Node

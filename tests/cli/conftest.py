@@ -7,7 +7,7 @@ import pytest
 
 from clussvc.admin import roles
 from clussvc.admin.views import health
-from clussvc.groups.reporting.resilience import ResilienceCache
+from clussvc.diagnostics.resilience import ResilienceCache
 
 
 @pytest.fixture(autouse=True)

@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.rules.replication import replications
+from clussvc.diagnostics.status.report import group_report
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import NodeDown
 from clussvc.groups.replica_users import reads_delayed_replica
-from clussvc.health.assessment import Assessment
-from clussvc.health.replication import replications
-from clussvc.health.report import group_report
 from clussvc.metrics.database_health import database_health
 from clussvc.metrics.databases import database_families
 from clussvc.metrics.replication import replication_families
@@ -21,7 +21,7 @@ from clussvc.model.states import HealthFault, ResourceState
 from clussvc.model.view import Channel, DisksView, LinkFault
 from cluster_cli.output.databases import summary
 from tests.cli.syntax.test_aliases import access, cluster  # noqa: F401
-from tests.unit.health.samples import ISOLATED, MEMBER, after
+from tests.unit.diagnostics.samples import ISOLATED, MEMBER, after
 
 # ruff: noqa: F811 -- the imported fixtures are parameters
 

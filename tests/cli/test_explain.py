@@ -9,8 +9,8 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.diagnostics.history import recorded
 from clussvc.global_update.updates import OnlineGroup, ReportStates, ResourceFailure, SetResourceWarning
-from clussvc.insight import recorded
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.records import Selection

@@ -7,8 +7,8 @@ import pytest
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.roles import Caller, Role
+from clussvc.diagnostics.resilience import tolerates_node_failure
 from clussvc.global_update.updates import SetWitness
-from clussvc.groups.reporting.resilience import tolerates_node_failure
 from clussvc.model.errors import ClusterError
 from tests.cli.fake_access import FakeAccess
 

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.server import AdminServer
-from clussvc.health.replication import replications
+from clussvc.diagnostics.rules.replication import replications
 from clussvc.model.states import ResourceState
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kinds.postgresql import reinit

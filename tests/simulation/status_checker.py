@@ -17,10 +17,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.history.outages import EventIndex, GroupHistory
+from clussvc.diagnostics.model import Health
 from clussvc.global_update.updates import Proposal
-from clussvc.health.assessment import Assessment
-from clussvc.health.model import Health
-from clussvc.insight.outages import EventIndex, GroupHistory
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.outages.node import POWER_LOSS, OpenOutage

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.groups.reporting.resilience import tolerates_node_failure
+from clussvc.diagnostics.resilience import tolerates_node_failure
 from clussvc.model.levels import LEVEL_MAX
 from tests.simulation.components.machine import Machine
 from tests.simulation.faults.cloned_disks import DETECTION_MS, disk_of, fork, isolate

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from clussvc.core.resources import LocalResources
+from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.global_update.apply import suspension
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.result import Accepted
@@ -19,7 +20,6 @@ from clussvc.global_update.updates import (
     SetResourceProperties,
 )
 from clussvc.groups.owner.overlaps import DECLARED_DOWN, LATE, OverlapTracker
-from clussvc.groups.reporting.explain import explain_group
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
 from tests.simulation.components import administrator as admin

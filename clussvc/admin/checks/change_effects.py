@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from clussvc.diagnostics.model import restart_command
+from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE, address_mismatches
+from clussvc.diagnostics.validate.share_overlaps import state_findings
 from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.global_update.result import with_resources
-from clussvc.health.model import restart_command
-from clussvc.health.primary_address import REPLICA_TYPE, address_mismatches
-from clussvc.insight.share_overlaps import state_findings
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.operations import OPERATIONS_LEVEL

@@ -10,6 +10,7 @@ from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.capacity import Usage
 from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
+from clussvc.diagnostics.rules.database_operations import unfinished_operations
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import (
     Batch,
@@ -21,7 +22,6 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.groups.replica_users import replicas_used_by
-from clussvc.health.database_operations import unfinished_operations
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.properties import find_property

@@ -9,13 +9,13 @@ from typing import Final
 
 from clussvc import codec
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
+from clussvc.diagnostics.validate.findings import FAIL, PASS, WARNING, Finding
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.object_values import secret_texts
 from clussvc.groups import probing
 from clussvc.groups.adoption import Adoption, plan_adoption
 from clussvc.groups.probing import Conflict
-from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.messages import Message, Suggestion

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc.codec import to_plain
-from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
+from clussvc.diagnostics.validate.findings import FAIL, PASS, WARNING, Finding
 from clussvc.membership.timing_advice import ruled_out
 from clussvc.model import reports
 from clussvc.model.config import Config

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from clussvc.diagnostics.validate.findings import WARNING, Finding
 from clussvc.global_update.instances import replicas_of
 from clussvc.global_update.updates import Batch, MoveGroup, RemovePossibleOwner, StopNode, Update
 from clussvc.groups.switchover import running_reports
-from clussvc.insight.findings import WARNING, Finding
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.resources.ocf_agents import OCF_TYPE, POSITION_COMMAND

@@ -19,12 +19,12 @@ from clussvc.admin.checks.postgresql import postgresql_refusal
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import FREE_TEXT_LISTS, how_to_quote
 from clussvc.admin.many import DryRun
+from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import Batch, CreateResource, SetResourceProperties, Update
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
 from clussvc.groups.probing import ADOPT_RUNNING
-from clussvc.health.primary_address import REPLICA_TYPE
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId

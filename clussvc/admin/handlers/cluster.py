@@ -24,19 +24,22 @@ from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Change, encoded
 from clussvc.api.support.arguments import Assigned
 from clussvc.codec import config_digest
-from clussvc.global_update import updates
-from clussvc.global_update.apply.cluster import set_cluster_properties
-from clussvc.global_update.apply.credentials.certificates import is_revoked
-from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import Update
-from clussvc.groups.progress import Operation, Progress, of_cluster_stop, of_group, of_node, of_quorum, of_resource
-from clussvc.groups.reporting.resilience import (
+from clussvc.diagnostics.resilience import (
     NO_SITES,
     Resilience,
     loss_of_network,
     sites,
     tolerates_failure,
 )
+from clussvc.diagnostics.rules.two_nodes import tie_warnings
+from clussvc.diagnostics.status.overview import overview
+from clussvc.diagnostics.status.tolerance import tolerance
+from clussvc.global_update import updates
+from clussvc.global_update.apply.cluster import set_cluster_properties
+from clussvc.global_update.apply.credentials.certificates import is_revoked
+from clussvc.global_update.result import Accepted
+from clussvc.global_update.updates import Update
+from clussvc.groups.progress import Operation, Progress, of_cluster_stop, of_group, of_node, of_quorum, of_resource
 from clussvc.groups.reporting.what_if import (
     GroupMoved,
     NodeDies,
@@ -45,9 +48,6 @@ from clussvc.groups.reporting.what_if import (
     NodeReturns,
     ResourceFails,
 )
-from clussvc.health.overview import overview
-from clussvc.health.tolerance import tolerance
-from clussvc.health.two_nodes import tie_warnings
 from clussvc.membership.fence_levels import requirement_warnings
 from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports

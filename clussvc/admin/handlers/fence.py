@@ -14,12 +14,12 @@ from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answer
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_rows, raise_if_refused
 from clussvc.admin.values import private_changes
 from clussvc.api.support.arguments import Assigned
+from clussvc.diagnostics.rules.two_nodes import tie_warnings
 from clussvc.global_update import updates
 from clussvc.global_update.apply.fencing import delete_fence_device, set_fence_device_properties
 from clussvc.global_update.result import Accepted, Result
 from clussvc.global_update.secret_values import wholly_secret
 from clussvc.global_update.updates import Update
-from clussvc.health.two_nodes import tie_warnings
 from clussvc.membership.fence_levels import order_questions
 from clussvc.model import reports
 from clussvc.model.config import FenceDevice

@@ -28,16 +28,16 @@ from clussvc.admin.views.health import assess, assess_with_history
 from clussvc.api.requests import encoded
 from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.dependencies import KINDS, Kind
+from clussvc.diagnostics.explain.placement import explain_group
+from clussvc.diagnostics.observed import is_current, observed
+from clussvc.diagnostics.status.constraint_report import dependency_report, firm_dependent_rows
+from clussvc.diagnostics.status.report import group_report, problem_rows
+from clussvc.diagnostics.status.suspended import suspension_sentence
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps
-from clussvc.groups.reporting.explain import explain_group
-from clussvc.groups.reporting.suspended import suspension_sentence
-from clussvc.health.constraints.constraint_report import dependency_report, firm_dependent_rows
-from clussvc.health.observed import is_current, observed
-from clussvc.health.report import group_report, problem_rows
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason

@@ -23,22 +23,24 @@ from clussvc.admin.handlers.support.evidence import EvidenceCollector, Sections
 from clussvc.admin.roles import Role
 from clussvc.admin.views.health import assess, assess_with_history, recent_tolerance
 from clussvc.api.requests import encoded
+from clussvc.diagnostics.explain import present
+from clussvc.diagnostics.explain.network_loss import describe_network
+from clussvc.diagnostics.history import operations, past, patterns
+from clussvc.diagnostics.observed import is_current, unreachable_nodes
+from clussvc.diagnostics.rules.link_problems import indispensable_nodes, link_obstacle
+from clussvc.diagnostics.status.report import cluster_report
+from clussvc.diagnostics.status.suspended import suspension_sentence
+from clussvc.diagnostics.validate import findings
+from clussvc.diagnostics.validate.findings import FAIL, Finding
+from clussvc.diagnostics.validate.health_findings import describe_cluster, with_problems
+from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
+from clussvc.diagnostics.validate.host.report import host_findings
+from clussvc.diagnostics.validate.network_paths import path_findings
+from clussvc.diagnostics.validate.resource_findings import property_findings
+from clussvc.diagnostics.validate.suspension_findings import suspension_findings
+from clussvc.diagnostics.validate.timing_findings import timing_findings
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.global_update.undo_marks import UNDOS, Undos
-from clussvc.groups.reporting.suspended import suspension_sentence
-from clussvc.health.link_problems import indispensable_nodes, link_obstacle
-from clussvc.health.observed import is_current, unreachable_nodes
-from clussvc.health.report import cluster_report
-from clussvc.insight import findings, operations, past, patterns, present
-from clussvc.insight.findings import FAIL, Finding
-from clussvc.insight.health_findings import describe_cluster, with_problems
-from clussvc.insight.host.link_timers import link_timer_findings
-from clussvc.insight.host.report import host_findings
-from clussvc.insight.network_loss import describe_network
-from clussvc.insight.network_paths import path_findings
-from clussvc.insight.resource_findings import property_findings
-from clussvc.insight.suspension_findings import suspension_findings
-from clussvc.insight.timing_findings import timing_findings
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError

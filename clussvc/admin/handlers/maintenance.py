@@ -15,6 +15,7 @@ from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
+from clussvc.diagnostics.explain.rolling_upgrade import next_steps
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import (
     Batch,
@@ -25,7 +26,6 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.groups.replica_users import replica_groups
-from clussvc.insight.rolling_upgrade import next_steps
 from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
 from clussvc.model.config import Group
 from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key

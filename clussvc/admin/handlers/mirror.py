@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, cast
 from clussvc import api
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
 from clussvc.api.requests import Change, encoded, plain
-from clussvc.health.mirrors import mirrors
+from clussvc.diagnostics.status.mirrors import mirrors
 from clussvc.model import reports
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report

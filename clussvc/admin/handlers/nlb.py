@@ -18,13 +18,13 @@ from clussvc import api
 from clussvc.admin.checks.network.nlb_deletion import resources_to_delete
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.views.dto import admin_addresses
-from clussvc.admin.views.nlb_findings import config_mismatches, failed_hosts, farm_findings, host_findings
-from clussvc.admin.views.nlb_health import farm_row, unknown_farm_row
 from clussvc.admin.views.nlb_rows import dip_text, host_row, parameter_rows, rule_row
 from clussvc.api.requests import Plain
+from clussvc.diagnostics.observed import is_current
+from clussvc.diagnostics.status.nlb_health import farm_row, unknown_farm_row
+from clussvc.diagnostics.validate.nlb_findings import config_mismatches, failed_hosts, farm_findings, host_findings
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
-from clussvc.health.observed import is_current
 from clussvc.model import reports
 from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError

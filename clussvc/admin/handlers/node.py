@@ -14,13 +14,13 @@ from clussvc.admin.handlers.support.properties import common_changes_of, common_
 from clussvc.admin.views import dto
 from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.capacity import Usage
+from clussvc.diagnostics.rules.two_nodes import tie_warnings
+from clussvc.diagnostics.status.constraint_report import capacity_rows
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.planning import drain
 from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.reporting.status import is_unused_default_group
-from clussvc.health.constraints.constraint_report import capacity_rows
-from clussvc.health.two_nodes import tie_warnings
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId

@@ -13,13 +13,13 @@ from clussvc.admin.handlers.base import Handler, Refused, answers, makes
 from clussvc.admin.impact import consequences
 from clussvc.api.requests import plain
 from clussvc.constraints.dependencies import is_wanted
+from clussvc.diagnostics.rules.patching import next_window, patch_report, window_obstacle, window_row
+from clussvc.diagnostics.validate.host.needs import node_needs
+from clussvc.diagnostics.validate.host.servers import SERVERS
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.patching import failures, moves
 from clussvc.groups.patching.checks import Obstacle, recovery_problem, service_obstacles
 from clussvc.groups.planning.drain import Avoided
-from clussvc.health.patching import next_window, patch_report, window_obstacle, window_row
-from clussvc.insight.host.needs import node_needs
-from clussvc.insight.host.servers import SERVERS
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.patching.runs import ACTIONS, PATCH_TOPIC, due_window, failed_before, patch_runs

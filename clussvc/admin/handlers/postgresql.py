@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc import api
 from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.api.requests import Plain
+from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
+from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
 from clussvc.groups.replica_users import READER_TYPE, replicas_used_by
-from clussvc.health.primary_address import REPLICA_TYPE
-from clussvc.health.replication import Replication, replications
 from clussvc.model import reports
 from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message

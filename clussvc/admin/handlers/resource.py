@@ -35,10 +35,10 @@ from clussvc.admin.named_items import list_of
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto, instances
 from clussvc.api.support.arguments import Assigned
+from clussvc.diagnostics.observed import observed
 from clussvc.global_update import updates
 from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
-from clussvc.health.observed import observed
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue

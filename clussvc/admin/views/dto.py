@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import Plain, encoded
 from clussvc.compat.events import undone_change
+from clussvc.diagnostics.observed import node_state
+from clussvc.diagnostics.rules.link_problems import is_excluded
+from clussvc.diagnostics.rules.two_nodes import tie_warnings
+from clussvc.diagnostics.status.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.global_update.object_values import alternatives_of
 from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
-from clussvc.groups.reporting.suspended import SUSPENDED, SUSPENDED_NUMBER
-from clussvc.health.link_problems import is_excluded
-from clussvc.health.observed import node_state
-from clussvc.health.two_nodes import tie_warnings
 from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.aliases import aliases_of

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 
-from clussvc.groups.reporting.resilience import Resilience, ResilienceCache
-from clussvc.health.assessment import Assessment
-from clussvc.health.databases import database_nodes
-from clussvc.health.tolerance import tolerance_obstacle
-from clussvc.insight.recorded import RecordedHistory
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.history.recorded import RecordedHistory
+from clussvc.diagnostics.resilience import Resilience, ResilienceCache
+from clussvc.diagnostics.status.databases import database_nodes
+from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.model.config import Config, Group
 from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess

@@ -3,7 +3,7 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
-from clussvc.groups.reporting.resilience import Resilience
+from clussvc.diagnostics.resilience import Resilience
 from clussvc.groups.reporting.what_if import WhatIf
 
 Simulation = Encoded[WhatIf]

@@ -5,11 +5,11 @@ from typing import NotRequired, TypedDict
 from clussvc.api.requests import Encoded
 from clussvc.api.results.cluster import Simulation
 from clussvc.api.results.objects import NodeReply, Value
+from clussvc.diagnostics.history.availability import GroupAvailability
+from clussvc.diagnostics.history.timeline import TimelineRow
+from clussvc.diagnostics.validate.findings import Finding
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
-from clussvc.insight.availability import GroupAvailability
-from clussvc.insight.findings import Finding
-from clussvc.insight.timeline import TimelineRow
 from clussvc.model.suggestions import Action
 
 AdoptionPlan = Encoded[Adoption]

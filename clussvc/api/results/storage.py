@@ -3,7 +3,7 @@
 from typing import TypedDict
 
 from clussvc.api.requests import Encoded, Plain
-from clussvc.health.mirrors import Mirror
+from clussvc.diagnostics.status.mirrors import Mirror
 
 MirrorRow = Encoded[Mirror]
 

@@ -1,1 +1,1 @@
-"""Read-only reports about groups: status, explanations, what-if simulations and single points of failure."""
+"""Read-only views of groups that requests and impact checks need: states, waits and what-if simulations."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from clussvc.insight.host.facts import Confinement, HostFacts, Needs, Platform, Restarts, Unit
-from clussvc.insight.host.system import DEFAULT_WATCHDOG, units_to_query
+from clussvc.diagnostics.validate.host.facts import Confinement, HostFacts, Needs, Platform, Restarts, Unit
+from clussvc.diagnostics.validate.host.system import DEFAULT_WATCHDOG, units_to_query
 from clussvc.linux.host.networking import read_firewall, read_interfaces
 from clussvc.linux.host.reading import HostReader
 from clussvc.linux.host.restarts import TIMERS, read_restarts

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from clussvc.insight.host.facts import Firewall, Interface
+from clussvc.diagnostics.validate.host.facts import Firewall, Interface
 from clussvc.linux.host.reading import HostReader, ini_value
 from clussvc.linux.net import rtnetlink
 

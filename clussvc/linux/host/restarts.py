@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.insight.host.facts import Restarts, Unit
+from clussvc.diagnostics.validate.host.facts import Restarts, Unit
 from clussvc.linux.host.reading import HostReader, ini_value
 
 _APT_TIMER: Final = "apt-daily-upgrade.timer"

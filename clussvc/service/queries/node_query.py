@@ -50,10 +50,10 @@ from clussvc import codec
 from clussvc.comms.net_probe import probe_paths, start_echo
 from clussvc.comms.request import query_member
 from clussvc.comms.wire import FrameKind
+from clussvc.diagnostics.observed import was_stopped
+from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.eventlog.reading import read_log
 from clussvc.groups.providers import readiness_values
-from clussvc.health.observed import was_stopped
-from clussvc.insight.network_paths import paths_from
 from clussvc.linux import archives
 from clussvc.linux.net.link_timers import link_timer_facts
 from clussvc.linux.storage.multipath.gate import path_problems

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.health.replication import REPLICA, replications
+from clussvc.diagnostics.rules.replication import REPLICA, replications
 from clussvc.membership.round_trips import RoundTrips
 from clussvc.model.config import Config
 

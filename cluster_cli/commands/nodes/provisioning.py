@@ -8,9 +8,9 @@ from collections.abc import Sequence
 
 from clussvc import api
 from clussvc.admin.client import certificate_folder
+from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
+from clussvc.diagnostics.validate.findings import FAIL, PASS
 from clussvc.global_update.checks.names import check_name
-from clussvc.insight.candidates import SUBNET_SEPARATOR
-from clussvc.insight.findings import FAIL, PASS
 from cluster_cli import ssh
 from cluster_cli.commands.administration import access
 from cluster_cli.commands.diagnosis import validate

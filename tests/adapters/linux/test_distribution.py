@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.insight.host.servers import SERVERS
+from clussvc.diagnostics.validate.host.servers import SERVERS
 from clussvc.linux.host import distribution
 from clussvc.linux.host.distribution import Family, detect
 from clussvc.resources.sdk.validation import call_ready

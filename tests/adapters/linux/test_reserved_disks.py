@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.insight.findings import reservation_findings
+from clussvc.diagnostics.validate.findings import reservation_findings
 from clussvc.linux.storage.reservations import Reservations
 from clussvc.linux.storage.reserved_disks import confirm, holds, key_of, reports_reservations, take_over, whole_disk
 from clussvc.linux.storage.volumes import split_name

@@ -23,7 +23,7 @@ from clussvc.service.workers.health_probe import (
     try_to_write,
 )
 from cluster_cli.lab.lab import eventually
-from tests.unit.health.samples import MEMBER, healthy
+from tests.unit.diagnostics.samples import MEMBER, healthy
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 ON_A_SMALL_DISK = f"""

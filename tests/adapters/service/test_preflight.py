@@ -4,8 +4,8 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.diagnostics.validate.findings import group_findings
 from clussvc.groups.providers import readiness_values
-from clussvc.insight.findings import group_findings
 from clussvc.model.ids import NodeId
 from clussvc.service.type_inspector_main import answer
 from tests.operations.harness import World

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
-from clussvc.insight.suspension_findings import suspension_findings
+from clussvc.diagnostics.validate.suspension_findings import suspension_findings
 from clussvc.model.config import Group, Resource
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector

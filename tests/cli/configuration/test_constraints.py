@@ -11,8 +11,8 @@ from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.document import document_of
 from clussvc.admin.restore import steps
 from clussvc.admin.views.health import assess
+from clussvc.diagnostics.history.outages import GroupHistory
 from clussvc.global_update.updates import RestartResources, SetResourceProperties
-from clussvc.insight.outages import GroupHistory
 from clussvc.metrics.status import health_gauges
 from cluster_cli.commands.administration.configuration import NOTHING_CHANGED
 from tests.cli.configuration.test_restore import APPLICATION, cluster

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 
 from clussvc.admin.server import AdminServer
-from clussvc.insight.host.needs import node_needs
+from clussvc.diagnostics.validate.host.needs import node_needs
 from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 

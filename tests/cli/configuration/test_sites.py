@@ -4,7 +4,7 @@ import pytest
 from click.testing import CliRunner
 
 from clussvc.admin.server import AdminServer
-from clussvc.insight.site_findings import site_warnings
+from clussvc.diagnostics.validate.site_findings import site_warnings
 from clussvc.model.sites import site_of
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess

@@ -9,7 +9,7 @@ import pytest
 
 from clussvc import codec
 from clussvc.admin.server import AdminServer
-from clussvc.insight.findings import FAIL, WARNING, disabled_device_findings
+from clussvc.diagnostics.validate.findings import FAIL, WARNING, disabled_device_findings
 from clussvc.model.resources.probes import Activity
 from cluster_cli.commands.administration import importing
 from cluster_cli.lab.cluster import run_cli

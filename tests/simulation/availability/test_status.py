@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from clussvc.admin.views.dto import cluster_of
-from clussvc.health.assessment import Assessment
-from clussvc.health.link_problems import indispensable_nodes
-from clussvc.health.report import cluster_report
-from clussvc.health.tolerance import tolerance_obstacle
-from clussvc.insight.patterns import diagnose
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.history.patterns import diagnose
+from clussvc.diagnostics.rules.link_problems import indispensable_nodes
+from clussvc.diagnostics.status.report import cluster_report
+from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.model.settings import CLOUD, LAN
 from tests.simulation.availability.check import STATUS_MS
 from tests.simulation.world import World

@@ -12,8 +12,8 @@ from clussvc.consensus.raft.protocol.sync_times import SyncTimes
 from clussvc.core import health, links, node
 from clussvc.core.events import CommandArrived, WitnessChecked
 from clussvc.core.timing import TimingMonitor
+from clussvc.diagnostics.assessment import Assessment
 from clussvc.global_update.updates import Batch, CreateGroup, SetClusterProperties
-from clussvc.health.assessment import Assessment
 from clussvc.membership.links.working_set import find_handover
 from clussvc.model.records import Author
 from clussvc.model.settings import find_profile

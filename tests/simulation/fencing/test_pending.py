@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.diagnostics.model import Situation
+from clussvc.diagnostics.rules.fencing_problems import fencing_problems
 from clussvc.global_update.updates import ConfirmNodeDown, DeleteFenceDevice, NodeFenced
-from clussvc.health.fencing_problems import fencing_problems
-from clussvc.health.model import Situation
 from clussvc.model.ids import GroupId, NodeId
 from tests.simulation.test_invariants import add_fence_devices, sql
 from tests.simulation.world import FenceAgent, World

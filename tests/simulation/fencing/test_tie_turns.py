@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from clussvc.diagnostics.model import Situation
+from clussvc.diagnostics.rules.node_problems import quorum_problems
 from clussvc.global_update.updates import SetGroupProperties
-from clussvc.health.model import Situation
-from clussvc.health.node_problems import quorum_problems
 from tests.simulation.faults.tie_fencing import choose_fencing
 from tests.simulation.ties.test_fencing import power_cycles, roles
 from tests.simulation.ties.test_witness import create, voting

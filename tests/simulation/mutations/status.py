@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from clussvc.core.outage import OutageTracker
-from clussvc.health import assessment
-from clussvc.insight import losses
+from clussvc.diagnostics import assessment
+from clussvc.diagnostics.history import losses
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
 

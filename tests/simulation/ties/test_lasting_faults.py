@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
+from clussvc.diagnostics.assessment import Assessment
 from clussvc.global_update.updates import CreateGroup, SetClusterProperties, SetNodeProperties
-from clussvc.health.assessment import Assessment
 from clussvc.model.ids import GroupId
 from tests.simulation.ties import lasting_faults
 from tests.simulation.ties.lasting_faults import await_winner, prefer

@@ -1,17 +1,17 @@
 """What status, explanations, previews and the failure analysis say about constraints."""
 
 from clussvc.admin.checks.constraints import move_refusal, online_on_node
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.explain import present
+from clussvc.diagnostics.explain.placement import explain_group
+from clussvc.diagnostics.resilience import tolerates_node_failure
 from clussvc.global_update import updates
 from clussvc.groups import probing, progress
 from clussvc.groups.impact.assessment import Comparison, assess
-from clussvc.groups.reporting.explain import explain_group
-from clussvc.groups.reporting.resilience import tolerates_node_failure
 from clussvc.groups.reporting.what_if import Changed, NodeDies, ResourceFails, project, simulate
-from clussvc.health.assessment import Assessment
-from clussvc.insight import present
 from clussvc.model.resources.probes import Activity
 from tests.scenarios.test_constraints import World
-from tests.unit.health.samples import MEMBER
+from tests.unit.diagnostics.samples import MEMBER
 
 SLOTS = {f"NODE{n}": {"Limits": "slots=1"} for n in (1, 2, 3)}
 OFFLINE = {"owner": "NODE1", "wanted": False}

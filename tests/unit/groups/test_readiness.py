@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.groups.reporting.explain import explain_group
-from clussvc.groups.reporting.resilience import QUICK_S, VALID_S, ResilienceCache, tolerates_node_failure
+from clussvc.diagnostics.explain.placement import explain_group
+from clussvc.diagnostics.resilience import QUICK_S, VALID_S, ResilienceCache, tolerates_node_failure
 from clussvc.groups.reporting.what_if import NodeDies, simulate
 from tests.unit.groups.samples import APP, N1, N2, N3, NOW_MS, SQL, cluster, group, node, resource
 
@@ -68,7 +68,7 @@ def test_result_is_cached_while_the_configuration_is_unchanged(monkeypatch):
         now_s += takes_s
         return {N1: ()}
 
-    monkeypatch.setattr("clussvc.groups.reporting.resilience.node_failure_problems", losses)
+    monkeypatch.setattr("clussvc.diagnostics.resilience.node_failure_problems", losses)
     cache, other = ResilienceCache(lambda: now_s), doubting(HEALTHY, N2)
     for config in (HEALTHY, HEALTHY, other):
         assert cache.tolerates_node_failure(config, now_ms=NOW_MS).safe

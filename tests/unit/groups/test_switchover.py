@@ -8,6 +8,7 @@ import pytest
 
 from clussvc.admin.checks.ocf_identity import instance_refusal
 from clussvc.admin.checks.switchovers import switchover_findings, switchover_notes
+from clussvc.diagnostics.rules.replication import _replica
 from clussvc.global_update.result import with_groups, with_resources
 from clussvc.global_update.updates import (
     Batch,
@@ -21,7 +22,6 @@ from clussvc.global_update.updates import (
 )
 from clussvc.groups.impact.losses import doubtful_switchovers
 from clussvc.groups.switchover import awaits_demotion, forced_position, primary_view
-from clussvc.health.replication import _replica
 from clussvc.model.resources.clone_state import member_attribute
 from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, encode_record
 from clussvc.model.states import MoveCause

@@ -8,10 +8,10 @@ import pytest
 
 from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.views import dto
+from clussvc.diagnostics.rules.two_nodes import tie_cause, tie_warnings
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import NodeUp, OpenWitness, Proposal, SetClusterProperties, SetQuorum, Update
 from clussvc.groups.reporting.what_if import quorum_outlook
-from clussvc.health.two_nodes import tie_cause, tie_warnings
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import ClusterId, FenceDeviceId, NodeId, RequestId
 from clussvc.model.quorum import QuorumKind

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence, Set
 
 from clussvc.admin.checks.network.addresses import foreign_address_warning, is_outside_subnets_of, is_routed
+from clussvc.diagnostics.validate.findings import WARNING, Finding
 from clussvc.groups.impact.values import Caution
-from clussvc.insight.findings import WARNING, Finding
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.resources.dependency_expression import format_expression

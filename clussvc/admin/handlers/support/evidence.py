@@ -1,4 +1,4 @@
-"""Collects the input of :mod:`clussvc.insight`: events from the history, and lines from all service logs."""
+"""Collects the input of :mod:`clussvc.diagnostics.history`: recorded events, and lines from all service logs."""
 
 from __future__ import annotations
 
@@ -9,12 +9,19 @@ from typing import TYPE_CHECKING, Final
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
 from clussvc.compat.events import is_quorum_loss, without_times
-from clussvc.health.observed import is_current, unreachable_nodes
-from clussvc.insight import absences, availability, operations, past
-from clussvc.insight.causes import Suspect, likely_cause
-from clussvc.insight.losses import LOSSES, OWN_LOSS, find_onsets
-from clussvc.insight.outages import FARM_HEALTH, GroupHistory, Outage, client_networks, farm_outages, with_former_names
-from clussvc.insight.timeline import TimelineRow, timeline_rows
+from clussvc.diagnostics.history import absences, availability, operations, past
+from clussvc.diagnostics.history.causes import Suspect, likely_cause
+from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
+from clussvc.diagnostics.history.outages import (
+    FARM_HEALTH,
+    GroupHistory,
+    Outage,
+    client_networks,
+    farm_outages,
+    with_former_names,
+)
+from clussvc.diagnostics.history.timeline import TimelineRow, timeline_rows
+from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.model.config import Group, Node
 from clussvc.model.outages.node import NODE_OUTAGE
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.insight.host.facts import Firewall, HostFacts, Interface, Needs
-from clussvc.insight.host.needs import node_ports
-from clussvc.insight.host.network import firewall_findings
+from clussvc.diagnostics.validate.host.facts import Firewall, HostFacts, Interface, Needs
+from clussvc.diagnostics.validate.host.needs import node_ports
+from clussvc.diagnostics.validate.host.network import firewall_findings
 
 RECORDED = Path(__file__).with_name("recorded")
 INPUT = (

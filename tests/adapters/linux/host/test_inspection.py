@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.insight.host import network, system
-from clussvc.insight.host.facts import HostFacts, Interface, Needs, Platform, Unit
-from clussvc.insight.host.report import machine_report
+from clussvc.diagnostics.validate.host import network, system
+from clussvc.diagnostics.validate.host.facts import HostFacts, Interface, Needs, Platform, Unit
+from clussvc.diagnostics.validate.host.report import machine_report
 from clussvc.linux.host.inspection import read_confinement, read_platform
 from clussvc.linux.host.networking import with_managers
 from clussvc.linux.host.reading import HostReader

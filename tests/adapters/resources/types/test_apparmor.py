@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.insight.host.server_files import server_files
+from clussvc.diagnostics.validate.host.server_files import server_files
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ProviderSpec
 from clussvc.resources.type_info import complete_private

@@ -3,10 +3,10 @@
 from dataclasses import replace
 
 from clussvc.admin.views import instances
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.status.overview import overview
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import begin_suspension
-from clussvc.health.assessment import Assessment
-from clussvc.health.overview import overview
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.monitor_messages import EverythingTerminated, ResourceReported
 from clussvc.model.states import NodePhase, ResourceState

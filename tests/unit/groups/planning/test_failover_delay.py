@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
+from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.groups.planning.planner import plan
-from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.status import group_summary
 from clussvc.groups.reporting.what_if import NodeDies, simulate
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Node

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.diagnostics.resilience import tolerates_node_failure
 from clussvc.global_update.updates import ConfirmNodeDown, DenyFailover, MoveGroup, SetMaintenanceMode
 from clussvc.groups.planning.planner import plan
-from clussvc.groups.reporting.resilience import tolerates_node_failure
 from clussvc.model.config import FailoverRequest
 from clussvc.model.states import MoveCause
 from tests.unit.groups.planning.test_drain import CLUSTER, made

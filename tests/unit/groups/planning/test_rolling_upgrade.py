@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
+from clussvc.diagnostics.explain.rolling_upgrade import _version_key, next_steps
 from clussvc.groups.planning.drain import drain, resume
-from clussvc.insight.rolling_upgrade import _version_key, next_steps
 from clussvc.model.levels import LEVEL_MAX
 from tests.unit.groups.planning.test_drain import CLUSTER, made
 from tests.unit.groups.samples import NOW_MS

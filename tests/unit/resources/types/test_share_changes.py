@@ -7,8 +7,8 @@ import pytest
 from clussvc.admin.checks.change_effects import effect_notes
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.checks.type_values import _quoting_hint
+from clussvc.diagnostics.validate.resource_findings import property_findings
 from clussvc.global_update.updates import SetResourceProperties
-from clussvc.insight.resource_findings import property_findings
 from clussvc.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import cluster, group, resource
 

@@ -1,0 +1,160 @@
+"""The assessment of a cluster: its problems, and the health of each group, resource and node that follows from them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from clussvc.diagnostics.model import NO_HISTORY, Health, History, Problem, Situation, worst
+from clussvc.diagnostics.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
+from clussvc.diagnostics.rules.replication import replications
+from clussvc.diagnostics.rules.sources import find_problems
+from clussvc.membership.links.description import find_cuts
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
+from clussvc.model.states import NodeState, ResourceState
+from clussvc.model.view import LiveView
+from clussvc.resources.alternatives import is_idle
+
+_IN_PROGRESS = ("group-starting", "group-moving", "group-waiting", "owner-inactive")
+
+
+class Assessment:
+    """The health of everything, as one node sees it at one moment. Its cost is linear in the number of resources."""
+
+    def __init__(
+        self,
+        config: Config,
+        view: LiveView,
+        now_ms: int,
+        history: History = NO_HISTORY,
+        figures: ClusterFigures = NO_FIGURES,
+    ) -> None:
+        """Assess the configuration that the node has applied. ``now_ms`` is the wall clock."""
+        self.config = config = observed(config, view)
+        self.view = view
+        self.is_current = is_current(view)
+        self.situation = Situation(config=config, view=view, now_ms=now_ms, history=history)
+        self.problems = find_problems(self.situation)
+        self.replications = replications(config, figures if self.is_current else NO_FIGURES)
+        self._badly_linked = {node for cut in find_cuts(config.nodes, view.links) for node in cut.suspects}
+        self._by_group: dict[str, list[Problem]] = {}
+        for problem in self.problems:
+            self._by_group.setdefault(problem.group, []).append(problem)
+        members = config.resources_by_group()
+        self.groups = [
+            each
+            for each in config.groups.values()
+            if each.instance_of is None and (members[each.id] or each.id != config.default_group)
+        ]
+        """The groups to list: neither instances, nor the cluster's default group while it is empty."""
+        self._wanted = {each.group for each in config.resources.values() if each.persistent_state}
+        self._wanted |= {parent for key in self._wanted if (parent := config.groups[key].instance_of) is not None}
+
+    @property
+    def health(self) -> Health:
+        """The health of the cluster. A group that is starting or moving only degrades it."""
+        found = worst(each.health for each in self.problems)
+        return Health.DEGRADED if found is Health.UNKNOWN and self.is_current else found
+
+    def is_wanted(self, group: Group) -> bool:
+        """Return whether any resource of the group or of its instances should be online."""
+        return group.id in self._wanted
+
+    def problems_of(self, group: Group) -> Sequence[Problem]:
+        """Return the problems of a group, worst first. An instance has those that name it or its resources."""
+        if group.instance_of is None:
+            return self._by_group.get(group.name, ())
+        names = {group.name, *(each.name for each in self.config.resources_of(group.id))}
+        return [each for each in self.problems_of(self.config.groups[group.instance_of]) if each.object in names]
+
+    def in_maintenance(self, group: Group) -> bool:
+        """Return whether maintenance mode applies to the group or one of its instances."""
+        config = self.config
+        return bool(config.holds) and any(
+            maintenance_reason(config, each) for each in (group, *config.instances_of(group.id))
+        )
+
+    def group_health(self, group: Group) -> Health:
+        """Return the health of a group or an instance."""
+        if not self.is_current:
+            return Health.UNKNOWN
+        found = [each.health for each in self.problems_of(group)]
+        if group.instance_of is not None:
+            found += map(self.resource_health, self.config.resources_of(group.id))
+        if self.is_wanted(group) and self.in_maintenance(group):
+            found.append(Health.DEGRADED)
+        return worst(found)
+
+    def resource_health(self, resource: Resource) -> Health:
+        """Return the health of a resource of a failover group or of an instance."""
+        if not self.is_current or resource.state is ResourceState.UNKNOWN:
+            return Health.UNKNOWN
+        group = self.config.groups[resource.group]
+        problems = self.problems_of(group)
+        if resource.state is ResourceState.FAILED:
+            return Health.FAILED
+        if resource.persistent_state and resource.state is not ResourceState.ONLINE and not is_idle(resource):
+            waits = all(each.code in _IN_PROGRESS for each in problems if each.kind == "group")
+            broken = any(each.health is Health.FAILED or each.code == "resource-failed" for each in problems)
+            return Health.UNKNOWN if waits and not broken else Health.FAILED
+        named = any((each.kind, each.object) == ("resource", resource.name) for each in problems)
+        return Health.DEGRADED if named else Health.OK
+
+    def node_state(self, node: Node) -> NodeState:
+        """Return the state of a node. That of an unreachable one is unknown, although it still counts as a member."""
+        is_unreachable = self.is_current and node.id in unreachable_nodes(self.config, self.view)
+        return NodeState.UNKNOWN if is_unreachable else node_state(node, self.view)
+
+    def node_health(self, node: Node) -> Health:
+        """Return the health of a node. One that was stopped cleanly is degraded, not failed."""
+        if not self.is_current and node.id == self.view.node:
+            return self.health
+        if not self.is_current:
+            return Health.DEGRADED if self.node_state(node) is NodeState.DOWN else Health.UNKNOWN
+        if not node.up:
+            return Health.DEGRADED if node.joining or was_stopped(node) else Health.FAILED
+        if node.id in unreachable_nodes(self.config, self.view):
+            return Health.UNKNOWN
+        own = [each.health for each in self._by_group.get("", ()) if each.node == node.name]
+        return worst([*own, Health.DEGRADED if node.id in self._badly_linked else Health.OK])
+
+    @property
+    def headline(self) -> str:
+        """One short sentence: the groups that are not online, or else their number and the first problem."""
+        if not self.is_current:
+            return f"{next(each for each in self.problems if each.kind == 'cluster').summary}."
+        wanted = [each for each in self.groups if self.is_wanted(each)]
+        troubled = [(each, self.group_health(each)) for each in self.groups if each.name in self._by_group]
+        if failed := [each.name for each, health in troubled if health is Health.FAILED]:
+            causes = {
+                each.group for each in self.problems if each.health is Health.FAILED and each.code != "group-blocked"
+            }
+            if causes.isdisjoint(failed):
+                return f"{_names(failed)} cannot start."
+            failed = [each for each in failed if each in causes]
+            return f"{_names(failed)} {'has' if len(failed) == 1 else 'have'} failed."
+        if unknown := [each for each in self.problems if each.health is Health.UNKNOWN]:
+            others = len({each.group for each in unknown}) - 1
+            return f"{unknown[0].summary}{f', and {others} more groups may not be online' if others else ''}."
+        kind = "group" if len(wanted) == len(self.groups) else "started group"
+        online = f"The only {kind} is online" if len(wanted) == 1 else f"All {len(wanted)} {kind}s are online"
+        online = online if wanted else "No group is set to be online"
+        if not self.problems:
+            return f"{online}."
+        more = f" ({len(self.problems)} problems in all)" if self.problems[1:] else ""
+        if partly := [group.name for group, _ in troubled if self._lacks_instances(group)]:
+            verb = "is" if len(partly) == 1 else "are"
+            return f"{_names(partly)} {verb} only partly online, and {self.problems[0].summary}{more}."
+        return f"{online}, {'but' if wanted else 'and'} {self.problems[0].summary}{more}."
+
+    def _lacks_instances(self, group: Group) -> bool:
+        """Return whether some instances of a parallel group have failed or are still starting."""
+        codes = {problem.code for problem in self.problems_of(group)}
+        return group.parallel and not codes.isdisjoint(("resource-failed", "group-starting"))
+
+
+def _names(names: Sequence[str]) -> str:
+    if len(names) > 3:
+        return f"{', '.join(names[:2])} and {len(names) - 2} more groups"
+    return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))

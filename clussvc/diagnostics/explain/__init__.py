@@ -1,0 +1,1 @@
+"""Explanations of the present state, which follow problems to their causes."""

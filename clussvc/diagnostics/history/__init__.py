@@ -1,0 +1,1 @@
+"""History: outages, their causes and recurring patterns, from the recorded events."""

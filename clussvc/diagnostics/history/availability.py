@@ -1,0 +1,203 @@
+"""Availability of groups over a period, from the event history.
+
+It is the share of a group's time in service during which it was online. Time in which an administrator kept the group
+offline, and time that the history does not cover, count neither for nor against it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import Final
+
+from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks, farm_outages
+from clussvc.model.config import Config, Group
+from clussvc.model.records import GAP, HistoryEntry
+from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import is_idle
+
+_RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed")
+EVENTS: Final = (*REPLAYED, *_RENAMES, GAP, FARM_HEALTH, "group.instance_added")
+"""The events that the calculation needs."""
+
+Span = tuple[int, int]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GroupAvailability:
+    """The figures of one group. ``percent`` is None if it was never in service in the covered time."""
+
+    name: str
+    percent: float | None
+    covered_ms: int
+    """The part of the period in which the group existed and the history shows its state."""
+    offline_ms: int
+    """The part of the covered time in which it was not meant to run."""
+    planned_ms: int
+    unplanned_ms: int
+    outages: int
+    longest_ms: int
+    uncertainty_ms: int
+    """How much shorter the downtime may have been, after a power loss or a network fault that cannot be located."""
+    at_least: bool
+    """Whether an outage may have begun earlier than the history shows."""
+    down_now: bool
+    unconfirmed_ms: int = 0
+    """The downtime that is only assumed, because the answering node has no quorum and other nodes may run the group."""
+
+
+@dataclass(slots=True)
+class _Times:
+    """What the history says about one group or instance."""
+
+    covered: list[Span] = field(default_factory=list)
+    in_service: list[Span] = field(default_factory=list)
+    planned: list[Span] = field(default_factory=list)
+    unplanned: list[Span] = field(default_factory=list)
+    uncertain: list[Span] = field(default_factory=list)
+    at_least: list[Span] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class _Segment:
+    """A part of the history that has no gap."""
+
+    index: EventIndex
+    began_ms: int
+    ended_ms: int
+    is_last: bool
+
+
+def availability(
+    config: Config,
+    groups: Iterable[Group],
+    entries: Sequence[HistoryEntry],
+    known: Span,
+    period: Span,
+    *,
+    isolated_ms: int | None = None,
+) -> list[GroupAvailability]:
+    """Return the figures of these groups. ``entries`` are all events named in EVENTS during the time ``known``.
+
+    A parallel group counts as online while any of its instances is, unless it is a farm in which no host accepts
+    clients. From ``isolated_ms`` on, the answering node has not been a member, and every group counts as down.
+    """
+    segments, found = list(_segments(entries, known)), []
+    assumed = [] if isolated_ms is None else _merged([(isolated_ms, known[1])])
+    for group in groups:
+        parts = [_times(config, each, segments) for each in config.instances_of(group.id) or [group]]
+        unserved = list(_unserved(config, group, segments))
+        for each in parts:
+            each.unplanned += assumed
+            for outages, end_ms in unserved:
+                _add(each, outages, end_ms)
+        found.append(_figures(group, parts, period, assumed))
+    return found
+
+
+def _unserved(config: Config, group: Group, segments: Iterable[_Segment]) -> Iterator[tuple[list[Outage], int]]:
+    """Yield the outages of a farm as a whole, with the end of their segment."""
+    if instances := config.instances_of(group.id):
+        names = [one.name for each in (group, *instances) for one in config.resources_of(each.id)]
+        for each in segments:
+            yield farm_outages(each.index.events_of("resource", each.index.names("resource", names))), each.ended_ms
+
+
+def _segments(entries: Sequence[HistoryEntry], known: Span) -> Iterator[_Segment]:
+    gaps = [at for at, entry in enumerate(entries) if entry.record.name == GAP]
+    for start, end in pairwise([-1, *gaps, len(entries)]):
+        part, is_last = entries[start + 1 : end], end == len(entries)
+        began_ms = known[0] if start < 0 else entries[start].at_ms
+        ended_ms = known[1] if is_last else part[-1].at_ms if part else began_ms
+        yield _Segment(EventIndex(part), began_ms, ended_ms, is_last)
+
+
+def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times:
+    times, resources = _Times(), list(config.resources_of(group.id))
+    for segment in segments:
+        index, end_ms = segment.index, segment.ended_ms
+        history = index.history(group.name, [each.name for each in resources], client_networks(config, resources))
+        own = index.events_of("group", index.names("group", [group.name]))
+        created = [each.at_ms for each in own if each.record.name in ("group.created", "group.instance_added")]
+        if first := [*created, *history.switched_ms[:1]]:
+            times.covered.append((min(first), end_ms))
+            switched = [*history.switched_ms, end_ms]
+            times.in_service += zip(switched[::2], switched[1::2], strict=False)
+            _add(times, history.outages, end_ms)
+        elif segment.is_last:
+            # Nothing has happened since the group's last event, so it has been in its present state all along.
+            span = max([segment.began_ms, *(each.at_ms for each in own)]), end_ms
+            states = {each.state for each in resources if each.persistent_state and not is_idle(each)}
+            times.covered += [span] if states <= {ResourceState.ONLINE} else []
+            times.in_service += [span] if states == {ResourceState.ONLINE} else []
+    return times
+
+
+def _add(times: _Times, outages: Iterable[Outage], end_ms: int) -> None:
+    for outage in outages:
+        began_ms, ended_ms = outage.began_ms, outage.ended_ms or end_ms
+        failed_ms = outage.failed_ms or (ended_ms if outage.planned else began_ms)
+        times.planned.append((began_ms, failed_ms))
+        times.unplanned.append((failed_ms, ended_ms))
+        times.uncertain.append((began_ms, began_ms + outage.uncertainty_ms(end_ms)))
+        times.uncertain += [(from_ms, to_ms) for _, from_ms, to_ms in outage.unrecorded]
+        times.at_least += [(began_ms, ended_ms)] if outage.onset.is_lower_bound else []
+
+
+def _figures(group: Group, parts: Sequence[_Times], period: Span, assumed: Sequence[Span]) -> GroupAvailability:
+    covered = _within(_merged(span for each in parts for span in each.covered), [period])
+    in_service = _within(_merged(span for each in parts for span in each.in_service), covered)
+    online = _merged(
+        span for each in parts for span in _without(_merged(each.in_service), _merged(each.planned + each.unplanned))
+    )
+    down = _without(in_service, online)
+    unplanned_ms = _total(_within(down, _merged(span for each in parts for span in each.unplanned)))
+    service_ms, down_ms = _total(in_service), _total(down)
+    return GroupAvailability(
+        name=group.name,
+        percent=100 * (service_ms - down_ms) / service_ms if service_ms else None,
+        covered_ms=_total(covered),
+        offline_ms=_total(covered) - service_ms,
+        planned_ms=down_ms - unplanned_ms,
+        unplanned_ms=unplanned_ms,
+        outages=len(down),
+        longest_ms=max((end - start for start, end in down), default=0),
+        uncertainty_ms=_total(_within(down, _merged(span for each in parts for span in each.uncertain))),
+        at_least=bool(_within(down, _merged(span for each in parts for span in each.at_least))),
+        down_now=bool(down) and down[-1][1] == period[1],
+        unconfirmed_ms=_total(_within(down, assumed)),
+    )
+
+
+def _merged(spans: Iterable[Span]) -> list[Span]:
+    """Return the union of the spans, sorted and without overlaps. The functions below need that form."""
+    merged: list[Span] = []
+    for start, end in sorted(spans):
+        if merged and start <= merged[-1][1]:
+            merged[-1] = merged[-1][0], max(end, merged[-1][1])
+        elif start < end:
+            merged.append((start, end))
+    return merged
+
+
+def _without(spans: Sequence[Span], holes: Sequence[Span]) -> list[Span]:
+    left, at = [], 0
+    for start, end in spans:
+        from_ms = start
+        while at < len(holes) and holes[at][0] < end:
+            left.append((from_ms, holes[at][0]))
+            from_ms = max(from_ms, holes[at][1])
+            if from_ms > end:
+                break
+            at += 1
+        left.append((from_ms, end))
+    return [(start, end) for start, end in left if start < end]
+
+
+def _within(spans: Sequence[Span], limits: Sequence[Span]) -> list[Span]:
+    return _without(spans, _without(spans, limits))
+
+
+def _total(spans: Iterable[Span]) -> int:
+    return sum(end - start for start, end in spans)

@@ -1,0 +1,408 @@
+"""Outages of a group, derived from the event history.
+
+An outage begins when an online resource of the group stops being online, or a resource fails to start. It ends when all
+of these are online again. A resource that an administrator takes offline does not count, unless its group was
+deleted while it ran and the deletion was undone. A group is also down while its owner is cut off from the network of an
+address that is online.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import islice
+from typing import Final
+
+from clussvc.compat.events import (
+    delay_of,
+    former_names,
+    is_link_loss,
+    is_move_after_network_failure,
+    is_noticed_at_once,
+    is_quorum_loss,
+    is_unlocated,
+    reported_late_ms,
+    silences_in,
+    undone_change,
+)
+from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
+from clussvc.groups.networks import client_network_of
+from clussvc.model.config import Config, Resource
+from clussvc.model.outages.network import CUT_OFF, RECONNECTED
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
+from clussvc.model.records import HistoryEntry, Record
+from clussvc.model.reports import Severity
+
+_PLANS: Final = ("group.moving", "group.stopping", "group.restarting", "resource.restarting", "node.stopping")
+_REMOVALS: Final = ("resource.wanted_offline", "resource.deleted", "group.wanted_offline", "group.instance_removed")
+_STARTING: Final = ("group.moved", "group.placed", "resource.online")
+REPLAYED: Final = (
+    *(*LOSSES, *_PLANS, *_REMOVALS, NODE_OUTAGE, CLUSTER_OUTAGE),
+    *(CUT_OFF, RECONNECTED),
+    *("group.moved", "group.placed", "group.released", "group.online", "group.created", "group.deleted"),
+    *("resource.online", "resource.offline", "resource.failed"),
+)
+"""The events that decide when a group was down."""
+
+_DELETION_MS: Final = 60_000
+"""A resource that is deleted this shortly before its group counts as deleted with it."""
+_NETWORK: Final = ""
+"""What an outage is missing, beside resources, while clients cannot reach the group. No resource has this name."""
+FARM_HEALTH: Final = "nlb.health"
+_FARM_FAILED: Final = "the health of the farm is failed"
+
+
+@dataclass(slots=True)
+class Outage:
+    """One outage. Its first step is its cause."""
+
+    steps: list[HistoryEntry]
+    missing: set[str] = field(default_factory=set)
+    onset: Onset = field(default_factory=Onset)
+    failed_ms: int | None = None
+    """When a failure turned a planned outage into an unplanned one."""
+    setbacks: list[Outage] = field(default_factory=list)
+    """That failure, and each later loss of an owner, as outages of one step. A node may have failed earlier."""
+    unrecorded: list[tuple[str, int, int]] = field(default_factory=list)
+    """The node, start and end of each period in which the group may have come online without quorum to record it."""
+    doubtful_ms: int | None = None
+    """When the group stopped running, or 0 while it has not, if clients may have reached it until then."""
+
+    @property
+    def cause(self) -> Record:
+        """The event that began the outage."""
+        return self.steps[0].record
+
+    @property
+    def missing_resources(self) -> list[str]:
+        """The resources that are not online again. There are none if only the clients' network is missing."""
+        return sorted(self.missing - {_NETWORK})
+
+    @property
+    def summary(self) -> str:
+        """The cause as a sentence. A readmission is only the end of an outage, so its report is preferred."""
+        late = self.onset.reports and (self.cause.name == "node.up" or self.onset.reports[-1].record.kind == "cluster")
+        return self.onset.reports[0].record.message if late else self.cause.message
+
+    @property
+    def began_ms(self) -> int:
+        """The start time. For a lost node that is its last sign of life, some time before the event."""
+        return self.steps[0].at_ms - self.onset.earlier_ms
+
+    @property
+    def ended_ms(self) -> int | None:
+        """The end time; None while the outage lasts."""
+        last = self.steps[-1]
+        late_ms = delay_of(last.record.because) if last.record.name == RECONNECTED else 0
+        online = (each.at_ms for each in reversed(self.steps) if late_ms and each.record.name == "resource.online")
+        return None if self.missing else max(last.at_ms - late_ms, next(online, 0), self.began_ms)
+
+    def uncertainty_ms(self, now_ms: int) -> int:
+        """Return how much of its beginning may not have been downtime."""
+        if self.doubtful_ms is None:
+            return self.onset.uncertainty_ms
+        return max(0, (self.doubtful_ms or self.ended_ms or now_ms) - self.began_ms)
+
+    @property
+    def planned(self) -> bool:
+        """Whether the outage began with a planned move, restart or stop, and nothing failed during it."""
+        return self.onset.planned and self.failed_ms is None
+
+
+class GroupHistory:
+    """The state and the outages of one group, replayed from events."""
+
+    def __init__(
+        self,
+        names: Collection[str],
+        resources: Collection[str],
+        entries: Sequence[HistoryEntry],
+        onsets: Mapping[int, Onset] | None = None,
+        networks: Mapping[str, Collection[str]] | None = None,
+    ) -> None:
+        """``networks`` has the group's address resources by client network. All names must include the former ones.
+
+        ``onsets`` are computed if they are not given.
+        """
+        self.owner = ""
+        self.online: set[str] = set()
+        self.outages: list[Outage] = []
+        self.placed: HistoryEntry | None = None
+        self.last_request: HistoryEntry | None = None
+        """The last request to bring the group online or take it offline."""
+        self.switched_ms: list[int] = []
+        """The times at which the group began and ceased to be in service (online or in an outage), alternately."""
+        self._plan: list[HistoryEntry] = []
+        self._alive_ms = 0
+        """When a resource last came online."""
+        self._entries = entries
+        self._networks = networks or {}
+        self._cut_off: dict[tuple[str, str], HistoryEntry] = {}
+        """The events of the nodes that are cut off now, by node and network."""
+        self._deleted: list[HistoryEntry] = []
+        """The latest deletion of resources that were in service, followed by that of the group."""
+        self._onsets = find_onsets(entries) if onsets is None else onsets
+        self._losses = [each for each in entries if each.record.name in LOSSES and each.cursor in self._onsets]
+        ours = {"group": names, "resource": resources, "cluster": ()}
+        for entry in entries:
+            record = entry.record
+            self._track_networks(entry)
+            if (
+                record.object in ours.get(record.kind, ())
+                or (record.kind, record.object) == ("node", self.owner)
+                or (record.kind == "cluster" and record.name in REPLAYED)
+                or (self._is_of_network(record) and record.node == self.owner)
+            ):
+                self._apply(entry, record)
+                self._track_service(entry)
+
+    @property
+    def open(self) -> Outage | None:
+        """The current outage, if there is one."""
+        return self.outages[-1] if self.outages and self.outages[-1].missing else None
+
+    def _apply(self, entry: HistoryEntry, record: Record) -> None:
+        missing: set[str] = set()
+        if record.name in _REMOVALS and self.online and self.open is None:
+            self._anticipate_loss(entry)
+        self._track_deletion(entry)
+        if (outage := self.open) is not None:
+            outage.steps.append(entry)
+            missing = outage.missing
+        match record.name:
+            case "group.moved" | "group.placed":
+                self.owner, self.placed, self._plan = record.node, entry, []
+            case "resource.online":
+                self.owner, self._alive_ms = record.node, entry.at_ms
+                self.online.add(record.object)
+                missing.discard(record.object)
+            case "resource.failed" if self.owner == record.node or not (self.owner or self.placed or self.outages):
+                # The condition skips a late report from a former owner.
+                self._mark_down(entry, {record.object}, self._onset_of_failure(record))
+            case "resource.offline":
+                self._mark_down(entry, {record.object} & self.online, None)
+            case name if name in _REMOVALS:
+                unwanted = {record.object, *(each.object for each in record.changes)}
+                self.online -= unwanted if record.kind == "resource" else set(self.online)
+                missing -= unwanted if record.kind == "resource" else set(missing)
+            case "group.online":
+                missing.clear()
+            case name if name in _PLANS:
+                self._plan = self._plan or [entry]
+            case name if name in (*LOSSES, "group.released"):
+                self._mark_down(entry, set(self.online), self._onsets.get(entry.cursor))
+                self.owner = ""
+            case "cluster.outage":
+                self._mark_down(entry, set(), self._onsets.get(entry.cursor))
+        self._apply_network(entry, outage)
+        if record.name.startswith("group.wanted_"):
+            self.last_request = entry
+        if outage is not None and not missing:
+            self._plan = [each for each in self._plan if each.record.name in ("group.moving", "node.stopping")]
+
+    def _track_service(self, entry: HistoryEntry) -> None:
+        in_service, was_in_service = bool(self.online or self.open), bool(len(self.switched_ms) % 2)
+        if in_service and not was_in_service:
+            self.switched_ms.append(self.open.began_ms if self.open else entry.at_ms)
+        elif was_in_service and not in_service:
+            # A command is dated when it arrives, and may be committed after events with later dates.
+            self.switched_ms.append(max(entry.at_ms, self.switched_ms[-1]))
+
+    def _is_of_network(self, record: Record) -> bool:
+        return record.name in (CUT_OFF, RECONNECTED) and record.object in self._networks
+
+    def _track_networks(self, entry: HistoryEntry) -> None:
+        record = entry.record
+        if self._is_of_network(record):
+            # The network may have been renamed since the node was cut off.
+            same = [name for name, each in self._networks.items() if each == self._networks[record.object]]
+            for name in same:
+                self._cut_off.pop((record.node, name), None)
+            if record.name == CUT_OFF:
+                self._cut_off[record.node, record.object] = entry
+        elif record.name in LOSSES and self._cut_off:
+            self._cut_off = {key: each for key, each in self._cut_off.items() if key[0] != record.object}
+
+    def _apply_network(self, entry: HistoryEntry, outage: Outage | None) -> None:
+        """Begin, extend or end the outage according to the owner's networks. ``outage`` was open before this event."""
+        own = (each for (node, _), each in self._cut_off.items() if node == self.owner)
+        cut = next((each for each in own if not self.online.isdisjoint(self._networks[each.record.object])), None)
+        outage = outage or self.open
+        is_certain = cut is not None and not is_unlocated(cut.record)
+        if outage is not None and outage.doubtful_ms == 0 and (is_certain or outage.missing - {_NETWORK}):
+            outage.doubtful_ms = entry.at_ms
+        if cut is None:
+            if outage is not None:
+                outage.missing.discard(_NETWORK)
+            return
+        cut_ms = cut.at_ms - delay_of(cut.record.because)
+        if outage is None:
+            began_ms = max([cut_ms, *self.switched_ms[-1:], *(each.ended_ms or 0 for each in self.outages[-1:])])
+            began_ms = began_ms if cut is entry else entry.at_ms
+            # Only the loss of a link is reported at once. A silence is dated if its report says how long it has lasted.
+            is_dated = cut is not entry or cut_ms < cut.at_ms or is_link_loss(cut.record)
+            onset = Onset(earlier_ms=cut.at_ms - began_ms, at_least=is_certain and not is_dated)
+            outage = Outage([cut] if cut is entry else [cut, entry], onset=onset, doubtful_ms=None if is_certain else 0)
+            self.outages.append(outage)
+        elif outage.planned:
+            outage.failed_ms = max(outage.began_ms, cut_ms)
+            outage.setbacks.append(Outage([cut], onset=Onset(earlier_ms=cut.at_ms - cut_ms)))
+        outage.missing.add(_NETWORK)
+
+    def _track_deletion(self, entry: HistoryEntry) -> None:
+        """Remember the deletion of a running group, and make it the start of an outage if it is undone."""
+        record, deleted = entry.record, self._deleted
+        down = self.open.missing if self.open else ()
+        if record.name == "resource.deleted" and (record.object in self.online or record.object in down):
+            self._deleted = [*(each for each in deleted if entry.at_ms - each.at_ms < _DELETION_MS), entry]
+        elif record.name == "group.deleted":
+            resources = [each for each in deleted if entry.at_ms - each.at_ms < _DELETION_MS]
+            self._deleted = [*resources, entry] if resources else []
+        elif record.name == "group.created":
+            self._deleted = []
+            if deleted and deleted[-1].record.name == "group.deleted" and undone_change(record):
+                self.outages.append(Outage([deleted[-1]], {each.record.object for each in deleted[:-1]}))
+
+    def _anticipate_loss(self, entry: HistoryEntry) -> None:
+        """Begin the outage if the owner was already lost at this event, although its loss is recorded only later."""
+        later = islice(self._losses, bisect(self._losses, entry.cursor, key=lambda each: each.cursor), None)
+        loss = next((each for each in later if each.record.object == self.owner), None)
+        if loss is not None and loss.at_ms - self._onsets[loss.cursor].earlier_ms < entry.at_ms:
+            self._mark_down(loss, set(self.online), self._onsets[loss.cursor])
+
+    def _onset_of_failure(self, record: Record) -> Onset:
+        late_ms = reported_late_ms(record)
+        return Onset(
+            earlier_ms=late_ms,
+            # The restart is reported late too, so the resource may have been back for most of that time.
+            uncertainty_ms=late_ms,
+            at_least=record.object in self.online and not is_noticed_at_once(record),
+        )
+
+    def _mark_down(self, entry: HistoryEntry, resources: set[str], onset: Onset | None) -> None:
+        """Add resources to the current outage, or begin one. ``onset`` is None if the event is no failure in itself."""
+        if resources and self.open is None:
+            self.outages.append(self._begin(entry, onset))
+        elif self.open is None:
+            return
+        outage = self.outages[-1]
+        outage.missing |= resources
+        self.online -= resources
+        if onset is None or onset.planned or (_is_return(entry) and not onset.reports):
+            return
+        setback = Outage([entry], onset=onset)
+        is_new_loss = entry.record.name in LOSSES and entry.cursor != outage.steps[0].cursor
+        if outage.planned or (is_new_loss and setback.began_ms > outage.began_ms):
+            outage.setbacks.append(setback)
+        if outage.planned:
+            outage.failed_ms = max(outage.began_ms, setback.began_ms)
+        if is_new_loss:
+            self._note_unrecorded_start(outage, setback)
+
+    def _note_unrecorded_start(self, outage: Outage, loss: Outage) -> None:
+        """An owner runs its groups until its lease ends, but can record nothing once the other voters are gone."""
+        own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == self.owner)
+        reason = next((each.because for each in own if is_quorum_loss(each.because)), None)
+        states = [each for each in outage.steps if each.record.name in REPLAYED and each.at_ms < loss.began_ms]
+        if reason is not None and states and states[-1].record.name in _STARTING:
+            recorded_ms = max(each.at_ms for each in self._entries if each.at_ms < loss.began_ms)
+            silent_from_ms = [loss.began_ms - each for each in silences_in(reason).values()]
+            if (from_ms := max([recorded_ms, *silent_from_ms])) < loss.began_ms:
+                outage.unrecorded.append((self.owner, from_ms, loss.began_ms))
+
+    def _begin(self, entry: HistoryEntry, onset: Onset | None) -> Outage:
+        if self._plan and (onset is None or entry.at_ms - onset.earlier_ms >= self._plan[0].at_ms):
+            plan = self._plan[0]
+            forced = is_move_after_network_failure(plan.record)
+            later_ms = max(0, self._alive_ms - plan.at_ms) if self.outages else 0
+            planned = not forced and not _follows_failure(plan.record)
+            # A group that must stop first waits for its own dependents.
+            doubt_ms = max(0, entry.at_ms - plan.at_ms - later_ms) if _follows_failure(plan.record) else 0
+            onset = Onset(earlier_ms=-later_ms, uncertainty_ms=doubt_ms, planned=planned, at_least=forced)
+            return Outage([plan, entry], onset=onset)
+        onset = onset or Onset()
+        if onset.reports or entry.record.name == "resource.failed":
+            # A resource that came online is a later sign of life.
+            cut_ms = min(onset.earlier_ms, max(0, self._alive_ms - (entry.at_ms - onset.earlier_ms)))
+            uncertainty_ms = max(0, onset.uncertainty_ms - cut_ms)
+            onset = replace(onset, earlier_ms=onset.earlier_ms - cut_ms, uncertainty_ms=uncertainty_ms)
+        return Outage([entry], onset=onset)
+
+
+def _follows_failure(record: Record) -> bool:
+    """Return whether a group stops for a constraint because something else has failed."""
+    return record.name == "group.stopping" and record.severity is Severity.WARNING
+
+
+def _is_return(entry: HistoryEntry) -> bool:
+    return entry.record.name == "node.up"
+
+
+class EventIndex:
+    """The events of many objects, indexed so that each group replays only its own."""
+
+    def __init__(self, entries: Sequence[HistoryEntry]) -> None:
+        self.onsets = find_onsets(entries)
+        self._of: defaultdict[tuple[str, str], list[HistoryEntry]] = defaultdict(list)
+        self._former: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
+        for entry in entries:
+            kind, name = entry.record.kind, entry.record.object
+            self._of[kind, "" if kind == "cluster" else name].append(entry)
+            if entry.record.name.endswith(".renamed"):
+                for old in former_names(entry.record):
+                    self._former[kind, name] |= {old, *self._former[kind, old]}
+
+    def events_of(self, kind: str, names: Iterable[str]) -> list[HistoryEntry]:
+        """Return the events of these objects, in order for each of them."""
+        return [each for name in names for each in self._of.get((kind, name), ())]
+
+    def names(self, kind: str, present: Iterable[str]) -> set[str]:
+        """Return the given names together with the objects' former names."""
+        return {each for name in present for each in (name, *self._former.get((kind, name), ()))}
+
+    def history(
+        self, group: str, resources: Iterable[str], networks: Mapping[str, Collection[str]] | None = None
+    ) -> GroupHistory:
+        """Replay the events of the group that now has this name, these resources and these addresses by network."""
+        names, members = self.names("group", [group]), self.names("resource", resources)
+        own = [*self.events_of("group", names), *self.events_of("resource", members)]
+        addresses = with_former_names(networks or {}, self.names)
+        own += self.events_of("network", addresses)
+        own += [*self.events_of("node", {each.record.node for each in own}), *self.events_of("cluster", [""])]
+        return GroupHistory(names, members, sorted(own, key=lambda each: each.cursor), self.onsets, addresses)
+
+
+def farm_outages(entries: Iterable[HistoryEntry]) -> list[Outage]:
+    """Return the periods in which no host of a farm accepted clients, from the events of its resource and instances.
+
+    A host that comes online serves until it reports otherwise, and its start causes no event of the farm's health.
+    """
+    outages: list[Outage] = []
+    for entry in sorted(entries, key=lambda each: each.cursor):
+        record, is_open = entry.record, bool(outages and outages[-1].missing)
+        if (record.name, record.because) == (FARM_HEALTH, _FARM_FAILED):
+            if not is_open:
+                outages.append(Outage([entry], {_NETWORK}, Onset(planned=bool(record.author.who))))
+        elif is_open and record.name in (FARM_HEALTH, "resource.online"):
+            outages[-1].steps.append(entry)
+            outages[-1].missing.clear()
+    return outages
+
+
+def client_networks(config: Config, resources: Iterable[Resource]) -> dict[str, list[str]]:
+    """Return the names of the address resources among these, by the name of their client network."""
+    found: dict[str, list[str]] = {}
+    for resource in resources:
+        if (network := client_network_of(config, resource)) is not None:
+            found.setdefault(network.name, []).append(resource.name)
+    return found
+
+
+def with_former_names(
+    networks: Mapping[str, Collection[str]], names: Callable[[str, Iterable[str]], Collection[str]]
+) -> dict[str, Collection[str]]:
+    """Extend the result of :func:`client_networks`. ``names`` adds the former names of objects of one kind."""
+    addresses = {network: names("resource", each) for network, each in networks.items()}
+    return {name: each for network, each in addresses.items() for name in names("network", [network])}

@@ -1,0 +1,104 @@
+"""Diagnosis (``cluster diagnose``): recurring failure patterns and their usual causes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import pairwise
+from typing import Final
+
+from clussvc.compat.events import is_failover_for, is_forced_failure, is_requested_stop, is_unclean_stop
+from clussvc.diagnostics.validate.findings import FAIL, WARNING, Finding
+from clussvc.membership.links.description import RECOVERED
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
+from clussvc.model.records import HistoryEntry
+from clussvc.model.reports import Severity
+from clussvc.model.service_log.lines import LogLine, format_time
+
+TOGETHER_MS: Final = 2_000
+KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
+    CLUSTER_OUTAGE: (1, "was down completely", "'cluster explain NODE --last' shows what happened to each node."),
+    NODE_OUTAGE: (1, "stopped without a shutdown", "Check its power supply, and its system log of that time."),
+    "node.down": (3, "is lost repeatedly", "'cluster explain NODE' shows whether it crashes or is cut off."),
+    "node.releasing": (
+        2,
+        "loses its lease while running",
+        "Run 'cluster validate-timing' on it, and check its network.",
+    ),
+    "node.stalled": (2, "stalls repeatedly", "Find out what pauses it, or use a setting that the message names."),
+    "node.trouble": (1, "had a fault while it was running", "Fix the reported problem."),
+    "node.fencing-failed": (1, "could not be fenced", "Test its fence devices: cluster fence test NAME"),
+    "network.contact-lost": (6, "is flapping", "Check for a bad cable or port, or an overloaded switch."),
+    "group.failover_wanted": (
+        3,
+        "fails on every node it moves to",
+        "'cluster explain GROUP' shows the cause on each node. If they are the same, check data, settings and DNS.",
+    ),
+    "resource.failed": (3, "fails repeatedly", "'cluster explain GROUP --last' lists the preceding changes."),
+    "monitor.died": (1, "lost a resource monitor", "Set SeparateMonitor=1 on the resource that was being called."),
+    "fence.self": (1, "self-fenced", "Test how long its resources take to stop: cluster type check TYPE"),
+    "service.dies": (1, "had a service abort", "Fix the reported problem, or file a bug with: cluster log bundle"),
+    "database.retry": (1, "could not write to its disk", "Free space in its data directory, or replace the disk."),
+    "witness.lost": (1, "does not always reach the witness", "Check its server, and the network path to it."),
+    "quorum.disk-lost": (1, "could not use the quorum disk", "'cluster quorum show' shows which nodes can use it now."),
+    "quorum.disk-rewritten": (1, "found the quorum disk replaced", "Exclude it from restores and file copies."),
+    "log.overruled": (1, "had to discard acknowledged changes", "Check the configuration, and repeat what is missing."),
+    "timing.reverting": (1, "lost its lease after a change of the timing profile", "See 'cluster validate-timing'."),
+    "hook.failed": (1, "could not send event notifications", "Correct the cluster property named in the message."),
+}
+"""By event name: the minimum number of occurrences, the symptom, and the remedy."""
+
+
+def _unintended(history: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+    """Skip what administrators caused on purpose, and the outages of nodes that other patterns describe."""
+    entries = list(history)
+    forced = [each for each in entries if each.record.name == "resource.failed" and is_forced_failure(each.record)]
+    skipped = {each.cursor for each in forced}
+    for entry in entries:
+        record = entry.record
+        if record.name == "group.failover_wanted":
+            near = (each.record for each in forced if abs(each.at_ms - entry.at_ms) < TOGETHER_MS)
+            intended = is_forced_failure(record) or any(is_failover_for(record, each.object) for each in near)
+        elif record.name == NODE_OUTAGE:
+            intended = not is_unclean_stop(record)
+        else:
+            intended = entry.cursor in skipped or (record.name, record.severity) == (
+                CLUSTER_OUTAGE,
+                Severity.INFORMATION,
+            )
+        if not intended:
+            yield entry
+
+
+def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Iterator[Finding]:
+    """Search the event history and the nodes' service log ``lines`` for known patterns."""
+    occurrences: defaultdict[tuple[str, str], list[tuple[int, str, str]]] = defaultdict(list)
+    for entry in _unintended(history):
+        occurrences[entry.record.name, entry.record.object].append(
+            (entry.at_ms, entry.record.node, entry.record.message)
+        )
+    for line in (each for each in lines if "cursor" not in each.fields and not is_requested_stop(each.message)):
+        occurrences[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
+    for (name, subject), events in occurrences.items():
+        times = [event for event in events if not event[2].startswith(RECOVERED)]
+        if not times:
+            continue
+        threshold, symptom, remedy = KNOWN_PATTERNS.get(name, (0, "", ""))
+        nodes, (last_ms, node, words) = {node for _, node, _ in times}, max(times)
+        if name == "group.failover_wanted" and len(nodes) == 1:
+            symptom, remedy = (
+                f"has failed permanently only on {node}",
+                "Check what differs on that node: cluster validate",
+            )
+        if 0 < threshold <= len(times):
+            often = "once, at" if len(times) == 1 else f"{len(times)} times, last at"
+            level = FAIL if name == CLUSTER_OUTAGE else WARNING
+            yield Finding(level, "history", f"{subject} {symptom} ({often} {format_time(last_ms)}): {words}", remedy)
+    lost = sorted(each for (name, _), times in occurrences.items() if name == "node.releasing" for each in times)
+    together = [(a, b) for a, b in pairwise(lost) if b[0] - a[0] < TOGETHER_MS and a[1] != b[1]]
+    for one, other in together[-1:]:
+        *first, last = sorted({each[1] for each in lost if abs(each[0] - one[0]) < TOGETHER_MS} | {other[1]})
+        text = f"{', '.join(first)} and {last} lost their leases at the same moment ({format_time(one[0])})."
+        yield Finding(
+            FAIL, "history", text, "Either too few nodes were left, or they share a switch, a host or a backup job."
+        )

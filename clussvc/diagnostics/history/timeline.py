@@ -1,0 +1,83 @@
+"""Downtime of nodes and groups, for the timeline in the web console."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from clussvc.diagnostics.history.losses import LOSSES
+from clussvc.diagnostics.history.outages import EventIndex, Outage, client_networks
+from clussvc.model.config import Config
+from clussvc.model.records import HistoryEntry
+
+ROWS_MAX: Final = 100
+
+
+@dataclass(frozen=True, slots=True)
+class Downtime:
+    """One period of downtime. ``ended_ms`` is None while it lasts."""
+
+    began_ms: int
+    ended_ms: int | None
+    planned: bool
+    cause: str
+    uncertainty_ms: int = 0
+    """How much later it may have begun."""
+    at_least: bool = False
+    """Whether it may have begun earlier."""
+
+
+@dataclass(frozen=True, slots=True)
+class TimelineRow:
+    """The downtimes of the ``cluster``, or of one ``node`` or ``group``."""
+
+    kind: str
+    name: str
+    gaps: list[Downtime]
+
+
+def timeline_rows(config: Config, entries: Sequence[HistoryEntry], since_ms: int) -> list[TimelineRow]:
+    """Return the cluster, the nodes and the groups, as far as they have had downtime since then."""
+    found = [
+        TimelineRow(kind, name, [each for each in gaps if (each.ended_ms or since_ms) >= since_ms])
+        for kind, name, gaps in _all(config, entries)
+    ]
+    return [each for each in found if each.gaps][:ROWS_MAX]
+
+
+def _all(config: Config, entries: Sequence[HistoryEntry]) -> Iterator[tuple[str, str, list[Downtime]]]:
+    index = EventIndex(entries)
+    yield "cluster", config.name, list(_of_cluster(index))
+    for node in config.nodes.values():
+        yield "node", node.name, list(_of_node(index, node.name))
+    for group in config.groups.values():
+        resources = list(config.resources_of(group.id))
+        outages = index.history(
+            group.name, [each.name for each in resources], client_networks(config, resources)
+        ).outages
+        yield "group", group.name, [_downtime(each, each.ended_ms) for each in outages]
+
+
+def _of_cluster(index: EventIndex) -> Iterator[Downtime]:
+    for entry in index.events_of("cluster", [""]):
+        if (onset := index.onsets.get(entry.cursor)) is not None:
+            yield _downtime(Outage([entry], onset=onset), entry.at_ms)
+
+
+def _of_node(index: EventIndex, name: str) -> Iterator[Downtime]:
+    events = [each for each in index.events_of("node", [name]) if each.record.name in LOSSES]
+    admitted_ms = 0
+    for at, entry in enumerate(events):
+        is_admission, onset = entry.record.name == "node.up", index.onsets.get(entry.cursor)
+        # A readmission that the node has not explained has no known start.
+        if onset is not None and (onset.reports or not is_admission):
+            ends = (events[each].at_ms for each in range(at, len(events)) if events[each].record.name == "node.up")
+            gap = _downtime(Outage([entry], onset=onset), next(ends, None))
+            yield replace(gap, began_ms=max(gap.began_ms, min(admitted_ms, entry.at_ms)))
+        admitted_ms = entry.at_ms if is_admission else admitted_ms
+
+
+def _downtime(outage: Outage, ended_ms: int | None) -> Downtime:
+    doubt_ms, at_least = outage.uncertainty_ms(outage.steps[-1].at_ms), outage.onset.is_lower_bound
+    return Downtime(outage.began_ms, ended_ms, outage.planned, outage.summary, doubt_ms, at_least)

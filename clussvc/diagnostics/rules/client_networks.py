@@ -1,0 +1,42 @@
+"""Problems of running groups whose addresses are on a network that does not work on their owner."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.diagnostics.observed import is_current
+from clussvc.groups.networks import network_of
+from clussvc.membership.connectivity import interface_states, no_problems_reported
+from clussvc.model.states import InterfaceState, ResourceState
+from clussvc.model.suggestions import advice
+
+
+def client_network_problems(situation: Situation) -> Iterator[Problem]:
+    """Report the groups that clients cannot reach, or may not reach, although their addresses are online.
+
+    If the fault cannot be located, the group is only degraded, because it may be the other node that is cut off.
+    """
+    config = situation.config
+    if not is_current(situation.view) or no_problems_reported(config):
+        return
+    states = {network.id: interface_states(config, network) for network in config.all_networks}
+    online = (each for each in config.resources.values() if each.state is ResourceState.ONLINE)
+    needed = {(each.group, network.id): network for each in online if (network := network_of(config, each))}
+    for (key, _), network in needed.items():
+        group = config.groups[key]
+        state = None if group.owned is None else states[network.id].get(group.owned)
+        if state not in (InterfaceState.FAILED, InterfaceState.UNREACHABLE) or group.instance_of is not None:
+            continue
+        failed, owner = state is InterfaceState.FAILED, config.node_name(group.owned)
+        yield Problem(
+            code="clients-cut-off",
+            health=Health.FAILED if failed else Health.DEGRADED,
+            kind="group",
+            object=group.name,
+            group=group.name,
+            node=owner,
+            summary=f"{group.name} {'is' if failed else 'may be'} unreachable for its clients",
+            cause=f"its owner {owner} {'has lost' if failed else 'does not reach all other nodes on'} {network.name}",
+            next_step=advice("Check the cable, the switch and the firewall. For details:", "explain", name=group.name),
+        )

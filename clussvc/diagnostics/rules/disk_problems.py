@@ -1,0 +1,57 @@
+"""Problems of the disks that hold the nodes' data directories."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.model.states import HealthFault
+from clussvc.model.voting.missing_votes import joined
+
+
+def disk_problems(situation: Situation) -> Iterator[Problem]:
+    """Report each node whose data directory is full, hangs or is slow."""
+    config, disks = situation.config, situation.view.disks
+    for node in config.nodes.values():
+        name, fault = node.name, disks.faults.get(node.id)
+        problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
+        own_error = disks.own_error if node.id == situation.view.node else ""
+        if fault is HealthFault.UNWRITABLE:
+            effect = "it takes no groups"
+            if disks.shortage:
+                effect = f"groups keep running{'' if config.quorum.on_disk else ', but changes are refused'}"
+            yield problem(
+                code="disk-full",
+                summary=f"the data directory of {name} is full or read-only",
+                cause="; ".join(filter(None, (own_error, effect))),
+                next_step=f"Free space in its file system on {name}, or make it writable. The node recovers by itself.",
+            )
+        elif fault is HealthFault.STUCK:
+            yield problem(
+                code="disk-stuck",
+                summary=f"the disk of {name} is not responding",
+                cause=own_error or "a write to its data directory does not finish",
+                next_step=f"Check the storage and the kernel log of {name}.",
+            )
+        elif sync_ms := disks.slow_ms.get(node.id):
+            yield problem(
+                code="disk-slow",
+                summary=f"the disk of {name} is slow",
+                cause=f"a sync in its data directory takes {sync_ms} ms, which can delay failovers and changes",
+                next_step=f"Reduce the load on that disk, or move the data directory of {name} to a faster one.",
+            )
+
+
+def waits_for_disks(situation: Situation) -> str:
+    """Return the next step for a node that is not declared down because disks hold up the log, or an empty string."""
+    config, view = situation.config, situation.view
+    if config.quorum.on_disk or config.fencing_required or view.tie:
+        return ""
+    if view.disks.shortage:
+        names = joined([config.node_name(node) for node in sorted(view.disks.shortage)])
+        return f"If it stays so, free disk space on {names}, so that the failure can be recorded."
+    if slow := view.disks.slow_ms.keys() & config.voters:
+        names = joined([config.node_name(node) for node in sorted(slow)])
+        return f"Wait: recording the failure takes a few syncs, which are slow on {names}."
+    return ""

@@ -1,0 +1,56 @@
+"""Problems of fencing: a pending or failed fence, failed unfencing, and devices that cannot work."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.diagnostics.observed import is_current, unreachable_nodes
+from clussvc.membership.fence_levels import device_defect, fence_levels
+from clussvc.membership.fencing import patience_ms
+from clussvc.model.config import Config, Node
+from clussvc.model.suggestions import advice
+
+
+def fencing_problems(situation: Situation) -> Iterator[Problem]:
+    """Report them for each node. ``node_problems`` reports the failed fence of a node that is still up."""
+    config, view = situation.config, situation.view
+    if not config.fence_devices or not is_current(view):
+        return
+    awaited = unreachable_nodes(config, view) if config.fencing_required and not view.tie else set()
+    for node in config.nodes.values():
+        name = node.name
+        problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
+        if node.fence_pending or (node.id in awaited and not node.fence_failure and fence_levels(config, node.id)):
+            yield problem(
+                code="fencing-failed" if node.fence_failure else "fencing-pending",
+                summary=f"{name} {'could not be fenced' if node.fence_failure else 'will be fenced unless it returns'}",
+                cause=node.fence_failure or _describe_wait(config, node),
+                since_ms=node.down_ms,
+                next_step=(
+                    advice(
+                        "If it is powered off, end the attempts with:", "node confirm-down", {"force": True}, node=name
+                    )
+                ),
+            )
+        if failure := view.unfence_failure if node.id == view.node else node.unfence_failure:
+            yield problem(
+                code="unfencing-failed",
+                summary=f"{name} could not be unfenced, and cannot take groups",
+                cause=failure,
+                next_step=f"Restore its access to the device, or reconnect {name} by hand and disable the device.",
+            )
+        for device in config.fence_devices_of(node.id):
+            if device.enabled and (defect := device_defect(config, device)):
+                yield problem(
+                    code="fence-device-unusable",
+                    summary=f"Fence device {device.name} cannot fence {name}",
+                    cause=defect,
+                    next_step=advice("Correct the device, or delete it:", "fence delete", device=device.name),
+                )
+
+
+def _describe_wait(config: Config, node: Node) -> str:
+    wait = f"fencing begins after {patience_ms(config, node.id) / 1000:.0f} s without a heartbeat"
+    return f"{wait}, and its groups wait for that" if node.up else wait

@@ -1,0 +1,458 @@
+"""Problems of groups and resources: failures, groups that do not run, warnings, and nodes that are not ready."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+from clussvc.diagnostics.model import RESTART_PENDING, Health, Problem, Situation
+from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms
+from clussvc.diagnostics.rules.constraint_problems import waiting_problem
+from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
+from clussvc.diagnostics.rules.patching import patch_advice
+from clussvc.diagnostics.rules.replication import stale_replicas
+from clussvc.diagnostics.status.suspended import describe_suspension
+from clussvc.global_update.instances import replicas_of
+from clussvc.groups.planning.drain import waits_for_resume
+from clussvc.groups.planning.failover_delay import describe_wait
+from clussvc.groups.planning.placement import rejection
+from clussvc.groups.planning.sites import manual_failover_wait
+from clussvc.groups.readiness import unready_nodes
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.operations import Lock, find_holder
+from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
+from clussvc.model.resources.failures import (
+    CRASH_LOOP,
+    IGNORED_FAILURE,
+    WAITING_FOR,
+    NodeFailure,
+    failed_operation,
+    naming_node,
+    root_cause,
+)
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.suggestions import advice, command
+from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
+from clussvc.nlb.config.properties import TYPE_NAME as NLB
+from clussvc.nlb.host_warnings import is_host_warning
+from clussvc.resources import check_policy
+from clussvc.resources.alternatives import is_idle, permits_group, without_spares
+from clussvc.resources.dependency import is_blocked_by
+from clussvc.resources.known_types import find_type
+
+_VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
+_UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
+
+_WARNING_CODES = (*CONDITION_CODES, "disk-space", "disk-paths")
+"""The warnings whose key is also the code of their problem."""
+
+
+def is_serving(resources: Sequence[Resource]) -> bool:
+    """Return whether some of these resources should be online, and all of those are."""
+    wanted = [each for each in resources if each.persistent_state and not is_idle(each)]
+    return bool(wanted) and all(each.state is ResourceState.ONLINE for each in wanted)
+
+
+def listed_name(config: Config, group: Group) -> str:
+    """Return the name under which a group is listed: for an instance, that of its parallel group."""
+    return group.name if group.instance_of is None else config.groups[group.instance_of].name
+
+
+def availability_problems(situation: Situation) -> Iterator[Problem]:
+    """Report recent failures, and why each group that should be online is not."""
+    config = situation.config
+    if not is_current(situation.view):
+        return
+    suspects = (
+        each.group
+        for each in config.resources.values()
+        if each.failures
+        or each.state is ResourceState.FAILED
+        or (each.persistent_state and each.state is not ResourceState.ONLINE)
+    )
+    for group in (config.groups[each] for each in dict.fromkeys(suspects)):
+        if group.parallel and config.instances_of(group.id):
+            continue
+        resources = list(config.resources_of(group.id))
+        needed = {each.id: each for each in without_spares(config, resources)}
+        found = [
+            problem if each.id in needed else replace(problem, health=Health.DEGRADED)
+            for each in resources
+            for problem in _failures(situation, group, each)
+        ]
+        down = [each for each in needed.values() if each.persistent_state and each.state is not ResourceState.ONLINE]
+        failing = any(each.health is Health.FAILED for each in found)
+        if down and (not failing or group.waiting or (group.owned is None and group.move is None)):
+            found.append(_not_running(situation, group, resources, down))
+        siblings = config.instances_of(group.instance_of) if group.instance_of is not None else ()
+        if any(is_serving(list(config.resources_of(each.id))) for each in siblings):
+            found = [replace(each, health=Health.DEGRADED) for each in found]
+        yield from found
+
+
+def _failures(situation: Situation, group: Group, resource: Resource) -> Iterator[Problem]:
+    """Yield one problem for each node on which the resource has failed, the latest first."""
+    config, name = situation.config, resource.name
+    problem = partial(Problem, kind="resource", object=name, group=listed_name(config, group))
+    if has_ignored_failure(resource):
+        yield problem(
+            code="failed-in-maintenance",
+            health=Health.FAILED,
+            node=config.node_name(group.owned),
+            operation="monitor",
+            summary=f"{name} has failed on {config.node_name(group.owned)} in maintenance mode",
+            cause=root_cause(resource.warnings[IGNORED_FAILURE]),
+            count=1,
+            next_step=advice(
+                "It is not restarted until maintenance mode ends. To restart it now:", "group start", group=group.name
+            ),
+        )
+        return
+    records = _current_failures(situation, group, resource)
+    failing = any(not each.recovered for each in records)
+    suspect = situation.history.suspected_change(resource) if failing else None
+    for record in reversed(records):
+        operation, node = failed_operation(record.detail), config.node_name(record.node)
+        if not failing:
+            step = _step_after_recovery(config, group, resource, record)
+        elif operation == "stop":
+            step = f"Stop it by hand on {node}, or reboot {node}. The group cannot move until then."
+        elif check_policy.applies_to(resource) and not group.halted:
+            step = f"Fix the cause on {node}. The check then recovers by itself."
+        else:
+            step = _step_while_failing(config, group, resource, node)
+        cause = naming_node(root_cause(record.detail), node)
+        if suspect is not None and record is records[-1] and operation != "stop":
+            cause += f". It has not started successfully since {suspect.clause}"
+            if suspect.event:
+                step = advice(f"Fix the cause on {node}, or undo that change:", "config undo", event=suspect.event)
+        yield problem(
+            code="resource-failed" if failing else "resource-recovered",
+            health=Health.FAILED if failing else Health.DEGRADED,
+            node=node,
+            operation=operation,
+            summary=f"{name} {_VERBS[operation]}{f' {record.count} times' if record.count > 1 else ''} on {node}",
+            cause=cause,
+            since_ms=record.first_ms,
+            count=record.count,
+            next_step=step,
+        )
+
+
+def _step_while_failing(config: Config, group: Group, resource: Resource, node: str) -> str:
+    name = config.resources[resource.instance_of].name if resource.instance_of is not None else resource.name
+    is_restarting = resource.state is ResourceState.ONLINE_PENDING or resource.detail.startswith(CRASH_LOOP)
+    if is_restarting and not group.halted:
+        return advice("It is being restarted. To find the cause:", "resource logs", {"node": node}, resource=name)
+    intro = f"Fix the cause on {node}, then run:"
+    info = find_type(config, resource.type)
+    if info is not None and info.property_named(LIVENESS_CHECK):
+        intro = f"See its output with: {command('logs', name)}. {intro}"
+    return advice(intro, "group start", group=group.name)
+
+
+def _step_after_recovery(config: Config, group: Group, resource: Resource, record: NodeFailure) -> str:
+    node, name = config.node_name(record.node), listed_name(config, group)
+    if record.ran_again:
+        return advice(f"It has since recovered on {node}. To dismiss this failure:", "group clear-failures", group=name)
+    elsewhere = resource.state is ResourceState.ONLINE and group.owned is not None
+    runs = f"It runs on {config.node_name(group.owned)} now, but" if elsewhere else "It"
+    return advice(
+        f"{runs} may fail on {node} again. Fix the cause there, then run:", "group clear-failures", group=name
+    )
+
+
+def _current_failures(situation: Situation, group: Group, resource: Resource) -> list[NodeFailure]:
+    """Return the failures from which the resource has not recovered, and those within its RestartPeriod."""
+    failed = resource.state is ResourceState.FAILED
+    records = [
+        each
+        for each in resource.failures
+        if each.node in situation.config.nodes
+        and (resource.persistent_state or failed)
+        and (not each.recovered or situation.now_ms - each.last_ms < resource.restart_period_ms)
+    ]
+    restarting = resource.state is ResourceState.ONLINE_PENDING and resource.detail and not _is_waiting(resource)
+    if (failed or restarting) and group.owner is not None and all(each.recovered for each in records):
+        # Below functional level 2 there are no records, only the owner's description of the current state.
+        records = [each for each in records if each.node != group.owner]
+        records.append(NodeFailure(node=group.owner, detail=resource.detail, first_ms=resource.since_ms, last_ms=0))
+    return records
+
+
+def _is_waiting(resource: Resource) -> bool:
+    return resource.detail.startswith(WAITING_FOR)
+
+
+def _not_running(situation: Situation, group: Group, resources: list[Resource], down: list[Resource]) -> Problem:
+    """Explain a group that is not online although none of its resources is failing."""
+    config = situation.config
+    name, owner = group.name, "" if group.owned is None else config.node_name(group.owned)
+    since_ms = min((each.since_ms for each in down if each.since_ms), default=0)
+    problem = partial(
+        Problem, kind="group", object=name, group=listed_name(config, group), node=owner, since_ms=since_ms
+    )
+    wait = advice("Wait, or follow its progress:", "events list", {"object": name})
+    if any(each.state is ResourceState.UNKNOWN for each in down):
+        summary, step = f"The state of {name} is unknown", advice("See why:", "explain", name=owner)
+        cause = f"its owner {owner} is unreachable"
+        problem = partial(problem, since_ms=silent_since_ms(situation.view, group.owned, situation.now_ms))
+        return problem(code="owner-unreachable", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=step)
+    if group.owned is not None and (peer := situation.view.peers.get(group.owned)) and peer.released:
+        links, repair = link_obstacle(config, situation.view, group.owned) or ("", "")
+        return problem(
+            code="owner-inactive",
+            health=Health.UNKNOWN,
+            summary=f"{name} is not running on {owner}",
+            cause=f"{owner} is not a member at present, and has suspended or stopped its groups{links and '; '}{links}",
+            next_step=f"{repair} {name} runs again when {owner} rejoins or is declared down.".lstrip(),
+        )
+    if group.owned is None and (blocked := _why_no_owner(situation, group, resources)) is not None:
+        summary, (cause, step) = f"{name} has no node to run on", blocked
+        return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
+    if (waiting := waiting_problem(situation, group)) is not None:
+        return waiting
+    if group.owned is None or group.move is not None:
+        cause = group.move.because if group.move is not None else group.released_because
+        unplanned = group.move.cause in _UNPLANNED if group.move else group.released_cause is MoveCause.NODE_DOWN
+        health = Health.FAILED if unplanned else Health.UNKNOWN
+        return problem(code="group-moving", health=health, summary=f"{name} is moving", cause=cause, next_step=wait)
+    if group.halted:
+        summary, step = f"{name} is kept offline", advice("Fix the cause, then run:", "group start", group=name)
+        cause = "it failed over too often"
+        return problem(code="group-halted", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
+    unwanted = {each.id: each.name for each in resources if not each.persistent_state}
+    if stuck := next((each for each in down if is_blocked_by(each, unwanted)), None):
+        needed = ", ".join(unwanted[each] for each in stuck.depends_on if each in unwanted)
+        summary, step = f"{stuck.name} cannot start", advice("To start both:", "resource start", resource=stuck.name)
+        cause = f"it depends on {needed}, which is set to offline"
+        return problem(code="dependency-offline", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
+    busy = [each for each in resources if each.state.pending] or down
+    cause = ", ".join(
+        f"{each.name} {f'is {each.detail}' if _is_waiting(each) else each.state.phrase}" for each in busy[:3]
+    )
+    summary = f"{name} is starting on {owner}"
+    return problem(code="group-starting", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=wait)
+
+
+def _why_no_owner(situation: Situation, group: Group, resources: list[Resource]) -> tuple[str, str] | None:
+    """Return why no node takes a released group, with the next step; None if one is about to."""
+    config = situation.config
+    if group.move is None and group.owner is not None and (reason := maintenance_reason(config, group)):
+        cause = f"it waits for {config.node_name(group.owner)}, because the {reason}"
+        return cause, advice("To start it on another node:", "group start", group=group.name)
+    taken = {each.owned for each in config.instances_of(group.instance_of)} if group.instance_of is not None else ()
+    free = [node for node in config.nodes if node not in taken]
+    may_return_to = None if waits_for_resume(config, group, resources) else group.owner
+    reasons = [rejection(config, resources, node, allow_paused=node == may_return_to) for node in free]
+    if all(reasons):
+        known = stale_replicas(situation, group)
+        for node in free:
+            if outside := running_outside(config.nodes[node], situation.view):
+                known[node] = outside
+        causes = [known[node][0] if node in known else reason for node, reason in zip(free, reasons, strict=True)]
+        cause = "; ".join(filter(None, causes[:4])) or "every node already has an instance"
+        return cause, _step_to_get_owner(situation, resources, free)
+    able = [node for node, reason in zip(free, reasons, strict=True) if not reason]
+    if waiting := manual_failover_wait(config, group, able):
+        return waiting
+    if wait := describe_wait(config, group):
+        return wait, advice("To start it on another node now:", "group move", group=group.name)
+    return None
+
+
+def _step_to_get_owner(situation: Situation, resources: list[Resource], free: list[NodeId]) -> str:
+    """Return how to give the group a node, if every node without an instance of it is rejected."""
+    config = situation.config
+    allowed = [
+        config.nodes[node]
+        for node in free
+        if all(node in (each.in_step or free) for each in resources)
+        if all(permits_group(config, each, node) for each in resources)
+    ]
+    if patching := next(filter(None, (patch_advice(config, node) for node in allowed)), ""):
+        return patching
+    if paused := next((each for each in allowed if each.up and each.paused), None):
+        return advice(f"Resume {paused.name}:", "node resume", node=paused.name)
+    down = [each.name for each in allowed if not each.up or each.stopping]
+    start = f"Start {' or '.join(down[:4])}"
+    for node in allowed:
+        if outside := running_outside(node, situation.view):
+            start = outside[1]
+    if down and (primary := next((each for each in resources if each.in_step), None)):
+        return advice(
+            f"{start}; no other replica is known to have every commit. Only if that is impossible, accept the loss of "
+            "commits and promote another one:",
+            "resource promote",
+            resource=primary.name,
+            node="NODE",
+        )
+    return f"{start}." if down else "Fix that on one of the nodes, or add a possible owner."
+
+
+def suspension_problems(situation: Situation) -> Iterator[Problem]:
+    """Report the groups that the answering node holds suspended."""
+    config, view = situation.config, situation.view
+    for key, suspension in view.suspended.items():
+        if (group := config.groups.get(key)) is not None:
+            yield Problem(
+                code="group-suspended",
+                health=Health.UNKNOWN,
+                kind="group",
+                object=group.name,
+                group=listed_name(config, group),
+                node=config.node_name(view.node),
+                summary=f"{group.name} is not running on {config.node_name(view.node)}",
+                cause=describe_suspension(suspension),
+                since_ms=situation.now_ms - suspension.duration_ms,
+                next_step="It resumes when this node rejoins, unless it has run elsewhere by then.",
+            )
+
+
+def _degraded(config: Config, resource: Resource, node: str) -> partial[Problem]:
+    """Return the constructor of a problem with a resource on a node that does not stop its group."""
+    group = listed_name(config, config.groups[resource.group])
+    return partial(Problem, health=Health.DEGRADED, kind="resource", object=resource.name, group=group, node=node)
+
+
+def warning_problems(situation: Situation) -> Iterator[Problem]:
+    """Report the warnings of running resources, rejected reloads, and resources in maintenance mode."""
+    config = situation.config
+    if not is_current(situation.view):
+        return
+    for resource in config.resources.values():
+        if not (resource.warnings or resource.reload_failure or resource.maintenance):
+            continue
+        group, name = config.groups[resource.group], resource.name
+        owner = "" if group.owned is None else config.node_name(group.owned)
+        problem = _degraded(config, resource, owner)
+        of_host = [text for key, text in resource.warnings.items() if resource.type == NLB and is_host_warning(key)]
+        for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
+            step = advice("The warning ends when its cause is fixed. For details:", "events list", {"object": name})
+            summary = f"{name} has a warning on {owner}"
+            codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
+            code = next((code for code in codes if code in _WARNING_CODES), "resource-warning")
+            affected = listed_name(config, _serving_group(config, resource) if code == DURABILITY else group)
+            yield problem(code=code, group=affected, summary=summary, cause=text.rstrip("."), next_step=step)
+        if (failure := resource.reload_failure) is not None:
+            yield problem(
+                code="reload-failed",
+                node=failure.node,
+                operation="reload",
+                summary=f"{name} could not reload {', '.join(failure.last_good)} and keeps the previous values",
+                cause=failure.reason.rstrip("."),
+                next_step=advice("Correct the values, or set them again to retry:", "resource get", resource=name),
+            )
+        if resource.maintenance and resource.instance_of is None:
+            yield problem(
+                code="maintenance-mode",
+                summary=f"{name} is in maintenance mode",
+                cause="its failures cause no restart or failover",
+                next_step=advice("When the work is done:", "maintenance off", {"resource": name}),
+            )
+
+
+def _serving_group(config: Config, resource: Resource) -> Group:
+    """Return the group that promotes a replica, or else the resource's own."""
+    primaries = (other for other in config.resources.values() if resource in replicas_of(config, other))
+    return config.groups[next(primaries, resource).group]
+
+
+def restart_problems(situation: Situation) -> Iterator[Problem]:
+    """Report the running resources whose changed properties are not in effect yet."""
+    config = situation.config
+    for resource in config.resources.values() if is_current(situation.view) else ():
+        if resource.pinned:
+            yield from _revision_problems(config, resource)
+        if resource.warnings and resource.restart_pending:
+            group = config.groups[resource.group]
+            yield Problem(
+                code=RESTART_PENDING,
+                health=Health.DEGRADED,
+                kind="resource",
+                object=resource.name,
+                group=listed_name(config, group),
+                node=config.node_name(group.owned),
+                summary=f"{resource.name} has a restart pending",
+                cause=resource.restart_pending + _pending_address(situation, resource),
+                next_step=_restart_step(config, resource),
+            )
+
+
+def _revision_problems(config: Config, resource: Resource) -> Iterator[Problem]:
+    """Report a resource that a finished deployment has left with other values than the configured ones."""
+    group = config.groups[resource.group]
+    name = listed_name(config, group)
+    if resource.persistent_state and find_holder(config.operations, [Lock("group", name)]) is None:
+        yield Problem(
+            code="other-revision",
+            health=Health.DEGRADED,
+            kind="resource",
+            object=resource.name,
+            group=name,
+            node=config.node_name(group.owned),
+            summary=f"{resource.name} runs another revision than the configured one",
+            cause=f"a deployment has left it with other values of {', '.join(resource.pinned)}",
+            next_step=advice("Deploy a release that works, or use the configured one:", "group restart", group=name),
+        )
+
+
+def _restart_step(config: Config, resource: Resource) -> str:
+    """Advise a restart, unless other nodes report that the resource cannot start with its new properties."""
+    name = config.resources[resource.instance_of or resource.id].name
+    if doubt := next(iter(unready_nodes(config, [resource]).values()), ""):
+        return advice(
+            f"A restart may fail, because {doubt}. Check first:", "resource restart", {"dry-run": True}, resource=name
+        )
+    pending = [key for key in resource.private if resource.awaits_restart_for(key)]
+    if pending and set(pending) <= set(RELOADED_ON_REQUEST) and resource.private.get(RELOAD_SIGNAL):
+        return advice("", "resource reload", resource=name)
+    return advice("", "resource restart", resource=name)
+
+
+def _pending_address(situation: Situation, resource: Resource) -> str:
+    in_use = situation.history.value_in_use(resource, "Address") if resource.awaits_restart_for("Address") else None
+    return f"; it still uses {in_use} instead of {resource.private.get('Address')}" if in_use else ""
+
+
+def second_copy_problems(situation: Situation) -> Iterator[Problem]:
+    """Report the resources that are also active on another node, outside the cluster."""
+    config = situation.config
+    for node in (node for node in config.nodes.values() if node.up and is_current(situation.view)):
+        for key, evidence in node.second_copies.items():
+            resource = config.resources.get(key)
+            if resource is None or config.groups[resource.group].owned == node.id:
+                continue
+            problem = _degraded(config, resource, node.name)
+            yield problem(
+                code="second-copy",
+                summary=f"{resource.name} also runs on {node.name}, outside the cluster",
+                cause=evidence.rstrip("."),
+                next_step=f"Stop it on {node.name}, find out what started it, and check its data.",
+            )
+
+
+def readiness_problems(situation: Situation) -> Iterator[Problem]:
+    """Report the nodes that could not take over a resource that should be online."""
+    config = situation.config
+    if not is_current(situation.view):
+        return
+    for node in (each for each in config.nodes.values() if each.up):
+        for key, reason in node.unready.items():
+            resource = config.resources.get(key)
+            if resource is None or not resource.persistent_state:
+                continue
+            group = config.groups[resource.group]
+            failed_there = any(each.node == node.id and not each.recovered for each in resource.failures)
+            if group.owned == node.id or failed_there:
+                continue
+            problem = _degraded(config, resource, node.name)
+            yield problem(
+                code="node-not-ready",
+                summary=f"{node.name} is not ready for {resource.name}",
+                cause=naming_node(reason, node.name).rstrip("."),
+                next_step=advice(f"Fix that on {node.name}, then check with:", "validate", group=group.name),
+            )

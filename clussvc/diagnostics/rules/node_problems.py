@@ -1,0 +1,315 @@
+"""Problems of the cluster, its nodes and its networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from clussvc.compat.reasons import health_fault
+from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
+from clussvc.diagnostics.rules.disk_problems import waits_for_disks
+from clussvc.diagnostics.rules.link_problems import is_excluded, link_obstacle, running_outside
+from clussvc.diagnostics.rules.patching import patch_advice, paused_advice
+from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_cause
+from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
+from clussvc.membership.links.working_set import PROBATION_MS_MAX
+from clussvc.model.config import Node
+from clussvc.model.maintenance_mode import maintenance_target
+from clussvc.model.security.secrets import masked_text
+from clussvc.model.service_log.lines import format_time
+from clussvc.model.states import InterfaceState, NodePhase
+from clussvc.model.suggestions import advice
+from clussvc.model.voting.missing_votes import joined
+from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED
+
+
+def quorum_problems(situation: Situation) -> Iterator[Problem]:
+    """Report that the answering node is not a member with quorum, or is about to lose quorum."""
+    config, view = situation.config, situation.view
+    peer = lost_peer(config, view)
+    if is_current(view) and view.tie and peer is not None:
+        yield Problem(
+            kind="cluster",
+            object=config.name,
+            node=config.node_name(view.node),
+            since_ms=silent_since_ms(view, peer.id, situation.now_ms),
+            code="quorum-tie",
+            health=Health.DEGRADED,
+            summary=f"{config.node_name(view.node)} keeps its groups running, but can change nothing",
+            cause=masked_text(tie_cause(view)),
+            next_step=survivor_advice(config, view, peer),
+        )
+    if is_current(view):
+        yield from _expiring_quorum(situation)
+    else:
+        yield _not_current(situation)
+
+
+def _not_current(situation: Situation) -> Problem:
+    config, view = situation.config, situation.view
+    links, repair = link_obstacle(config, view, view.node) or ("", "")
+    name = config.node_name(view.node)
+    since_ms = 0 if view.outage_ms is None else situation.now_ms - view.outage_ms
+    problem = partial(Problem, kind="cluster", object=config.name, node=name, since_ms=since_ms)
+    repair = repair and f"{repair} {name} then rejoins by itself."
+    if view.holds_quorum:
+        return problem(
+            code="not-a-member",
+            health=Health.UNKNOWN,
+            summary=f"{name} is not a member of the cluster at present",
+            cause=links
+            or masked_text(view.note)
+            or f"it is {'joining' if view.phase is NodePhase.ASKING else view.phase.value}",
+            next_step=repair or "Wait until it has joined, or check on another node.",
+        )
+    limit_ms = config.timing.lease_ms
+    silent = [key for key, peer in view.peers.items() if peer.silent_ms is None or peer.silent_ms > limit_ms]
+    silent = [key for key in silent if not links or not (key in view.running or view.peers[key].tcp_only)]
+    missing = [config.nodes[key] for key in sorted(silent) if key in config.nodes]
+    device = view.disk_problem or view.witness_problem
+    peer = lost_peer(config, view)
+    has_advice = peer is not None and (bool(view.tie) or not was_stopped(peer))
+    step = survivor_advice(config, view, peer) if has_advice and peer else _restore_quorum(missing)
+    tie = view.witness_tie
+    step = tie.remedy if tie else step
+    hears_nobody = not links and view.running == {view.node} and not all(map(was_stopped, missing))
+    if view.network_fault:
+        own = f"Restore the address and link of {name}; 'ip address' shows them. It then rejoins by itself."
+        step = f"{own} {step}" if has_advice or tie else own  # A direct link also goes down with the peer.
+    elif repair and not view.tie:
+        step = f"{repair} {step}" if missing or (tie and device) else repair
+    elif hears_nobody and not view.tie:
+        step = f"Otherwise, {step[0].lower()}{step[1:]}" if has_advice and not tie else step
+        blocked = f"incoming traffic may be blocked on {name}: check its interfaces, cables and firewall"
+        step = f"If another node is running, {blocked}. {step}"
+    return problem(
+        code="no-quorum",
+        health=Health.FAILED,
+        summary=f"{name} has no quorum and runs no groups",
+        cause="; ".join(
+            [
+                *([view.network_fault] if view.network_fault else []),
+                tie.cause if tie else f"it has {view.votes_held} of {view.votes_needed} required votes",
+                *([links] if links else []),
+                *_describe_missing(situation, missing),
+                *(["it receives nothing from any node"] if hears_nobody else []),
+                *([masked_text(device)] if device else []),
+                *([masked_text(tie_cause(view))] if view.tie else []),
+            ]
+        ),
+        next_step=step,
+    )
+
+
+def _expiring_quorum(situation: Situation) -> Iterator[Problem]:
+    """Report a majority that rests on the last lease from a node that has been stopped."""
+    config, view = situation.config, situation.view
+    stopped = [
+        node
+        for key, peer in sorted(view.peers.items())
+        if (node := config.nodes.get(key)) is not None and node.voter and was_stopped(node)
+        if peer.lease_ms > 0 and not peer.released
+    ]
+    # With a witness or dynamic votes, the lease may yet be replaced or become unnecessary.
+    if config.quorum.on_disk or config.dynamic_votes or config.has_arbiter or view.witness_problem is not None:
+        return
+    if not stopped or (votes := view.votes_held - len(stopped)) >= view.votes_needed:
+        return
+    name = config.node_name(view.node)
+    yield Problem(
+        kind="cluster",
+        object=config.name,
+        node=name,
+        since_ms=max(each.down_ms for each in stopped),
+        code="quorum-expires",
+        health=Health.DEGRADED,
+        summary=f"{name} loses quorum within {view.quorum_lease_ms / 1000:.1f} s and then runs no groups",
+        cause="; ".join(
+            [f"{votes} of {view.votes_needed} required votes remain", *_describe_missing(situation, stopped)]
+        ),
+        next_step=_restore_quorum(stopped),
+    )
+
+
+def _describe_missing(situation: Situation, missing: list[Node]) -> list[str]:
+    """Return clauses on why the answering node does not hear these nodes. Nodes with the same reason share one."""
+    names: dict[str, list[str]] = {}
+    for node in missing:
+        if was_stopped(node):
+            clause = f"{{}} {{was}} stopped{f' at {format_time(node.down_ms)}' if node.down_ms else ''}"
+        elif since_ms := silent_since_ms(situation.view, node.id, situation.now_ms):
+            clause = f"{{}} stopped answering at {format_time(since_ms)}"
+        else:
+            clause = "it cannot reach {}"
+        names.setdefault(clause, []).append(node.name)
+    return [clause.format(joined(each), was="were" if each[1:] else "was") for clause, each in names.items()]
+
+
+def _restore_quorum(missing: list[Node]) -> str:
+    stopped = joined([each.name for each in missing if was_stopped(each)])
+    lost = joined([each.name for each in missing if not was_stopped(each)])
+    steps = [f"Check the power, network and service of {lost}."] if lost else []
+    steps += [f"Start the service on {stopped}: systemctl start clussvc"] if stopped else []
+    if stopped:
+        return " ".join(steps)
+    return " ".join(["Ask another node, which may have quorum.", *steps])
+
+
+def node_problems(situation: Situation) -> Iterator[Problem]:
+    """Report nodes that are down, unreachable, unhealthy or paused."""
+    config, view = situation.config, situation.view
+    if not is_current(view):
+        return
+    unreachable = unreachable_nodes(config, view)
+    for node in config.nodes.values():
+        name, peer = node.name, view.peers.get(node.id)
+        problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
+        if not node.up:
+            yield _down(situation, node)
+        elif node.id in unreachable:
+            links, repair = link_obstacle(config, view, node.id) or ("", "")
+            yield problem(
+                code="fencing-failed" if node.fence_failure else "node-unreachable",
+                summary=f"{name} {'could not be fenced' if node.fence_failure else 'is unreachable'}",
+                cause=node.fence_failure or links or "it sends no heartbeats, and has not been declared down yet",
+                since_ms=silent_since_ms(view, node.id, situation.now_ms),
+                next_step=(
+                    "" if node.fence_failure else repair * (node.id in view.running) or waits_for_disks(situation)
+                )
+                or advice("If it stays so, power it off, then run:", "node confirm-down", {"force": True}, node=name),
+            )
+        elif peer is not None and peer.problem and node.id not in view.disks.faults:
+            yield problem(
+                code="node-unhealthy",
+                summary=f"{name} is unhealthy",
+                cause=health_fault(name, peer.problem),
+                next_step=advice("Check its disk, network and firewall:", "explain", name=name),
+            )
+        if node.up and node.paused:
+            yield problem(
+                code="node-paused",
+                summary=f"{name} is paused",
+                cause="it accepts no groups",
+                next_step=paused_advice(config, node)
+                or advice("When its maintenance is over:", "node resume", node=name),
+            )
+        if node.up and node.quorum_paths and config.quorum.on_disk and not node.quorum_trouble:
+            yield problem(
+                code="quorum-paths",
+                summary=f"{name} has lost a path to the quorum disk",
+                cause=node.quorum_paths.partition("; ")[0],
+                next_step="Check its storage connections with: multipath -ll",
+            )
+        if node.up and node.quorum_trouble:
+            step = advice("Restore its access, then check with:", "validate")
+            if CREDENTIAL_REJECTED in node.quorum_trouble:
+                step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
+            yield problem(
+                code="quorum-device-unusable",
+                summary=f"{name} cannot use {config.quorum_device_description or 'the quorum device'}",
+                cause=masked_text(node.quorum_trouble),
+                next_step=step,
+            )
+
+
+def deletion_problems(situation: Situation) -> Iterator[Problem]:
+    """Report deleted resources that a node is still stopping."""
+    config = situation.config
+    for node in sorted({each.node for each in config.deleted.values()}) if is_current(situation.view) else ():
+        name, left = config.node_name(node), [each.name for each in config.deleted.values() if each.node == node]
+        yield Problem(
+            kind="node",
+            object=name,
+            node=name,
+            code="deleted-resource-stopping",
+            health=Health.DEGRADED,
+            summary=f"{name} is still stopping deleted resources: {', '.join(left[:5])}",
+            cause="until they have stopped, new resources with the same type, name or group name do not start",
+            next_step=f"Wait for their PendingTimeout. If they cannot be killed, drain and reboot {name}.",
+        )
+
+
+def _down(situation: Situation, node: Node) -> Problem:
+    name, start, since_ms = node.name, "Start the service on it: systemctl start clussvc", node.down_ms
+    links, repair = link_obstacle(situation.config, situation.view, node.id) or ("", "")
+    if node.joining:
+        code, summary, cause = "node-joining", "is joining", "it is not a member yet"
+        step = f"Check that its firewall allows UDP and TCP port {node.port}. {start}"
+    elif situation.config.quarantined(node, situation.now_ms):
+        code, summary = "node-quarantined", f"is quarantined until {format_time(node.quarantined_until_ms)}"
+        cause, step = "it failed too often", advice("Fix the cause, then run:", "node clear-quarantine", node=name)
+    elif is_excluded(node, situation.view):
+        code, summary = "node-excluded", "is running, but is excluded from the cluster"
+        cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
+        step = f"It rejoins by itself within about {PROBATION_MS_MAX // 1000} s of the repair."
+        step = f"Repair its links. {step}" if links else step
+    elif outside := running_outside(node, situation.view):
+        code, summary, cause = "node-down", "is running, but is not a member", "it cannot write its data directory"
+        step = f"{outside[1]}. It then rejoins by itself."
+    elif links:
+        code, summary, cause, step = "node-down", "is down", links, repair
+    elif was_stopped(node):
+        code, summary, cause, step = "node-stopped", "is down", "its service was stopped cleanly", start
+        step = patch_advice(situation.config, node) or step
+    else:
+        code, summary, cause = "node-down", "is down", node.down_because or "no reason was recorded"
+        step = advice("Check its power, network and service. For details:", "explain", name=name)
+        if heard_ms := silent_since_ms(situation.view, node.id, situation.now_ms):
+            since_ms = min(since_ms, heard_ms)
+        elif situation.config.follows_outage(since_ms):
+            since_ms = 0
+    return Problem(
+        code=code,
+        health=Health.DEGRADED,
+        kind="node",
+        object=name,
+        node=name,
+        summary=f"{name} {summary}",
+        cause=cause,
+        since_ms=since_ms,
+        next_step=step,
+    )
+
+
+def network_problems(situation: Situation) -> Iterator[Problem]:
+    """Report interfaces that do not work on nodes that are up."""
+    config = situation.config
+    if not is_current(situation.view) or no_problems_reported(config):
+        return
+    for network in (each for each in config.all_networks if each.role):
+        for node, state in interface_states(config, network).items():
+            if state in (InterfaceState.FAILED, InterfaceState.UNREACHABLE):
+                failed = state is InterfaceState.FAILED
+                yield Problem(
+                    code="interface-failed",
+                    health=Health.DEGRADED,
+                    kind="network",
+                    object=network.name,
+                    node=config.node_name(node),
+                    summary=f"{network.name} does not work on {config.node_name(node)}",
+                    cause=failure_reason(config, network, node) if failed else "it does not reach all other nodes",
+                    next_step="Check the cable, the switch port and the firewall.",
+                )
+
+
+def maintenance_problems(situation: Situation) -> Iterator[Problem]:
+    """Report each period of maintenance mode of the cluster, a node or a group."""
+    config = situation.config
+    for key, until_ms in sorted(config.holds.items()):
+        if (target := maintenance_target(config, key)) is None:
+            continue
+        kind = key.partition("/")[0]
+        scope = {} if kind == "cluster" else {kind: target.name}
+        parent = getattr(target, "instance_of", None)
+        yield Problem(
+            code="maintenance-mode",
+            health=Health.DEGRADED,
+            kind=kind,
+            object=target.name,
+            group="" if kind != "group" else config.groups[parent].name if parent else target.name,
+            node=target.name if kind == "node" else "",
+            summary=f"{target.name} is in maintenance mode until {format_time(until_ms)}",
+            cause="failures cause no restart or failover",
+            next_step=advice("When the work is done:", "maintenance off", scope),
+        )

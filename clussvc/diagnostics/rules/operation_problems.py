@@ -1,0 +1,43 @@
+"""Reports operations that have ended with something neither finished nor reverted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.model.config import Config
+from clussvc.model.operations import Operation
+from clussvc.model.patching.runs import KINDS as PATCH_KINDS
+from clussvc.model.suggestions import advice
+
+
+def operation_problems(situation: Situation) -> Iterator[Problem]:
+    """Yield a problem for each such operation, until it is dismissed. Patch runs have their own source."""
+    config = situation.config
+    incomplete = (operation for operation in config.operations if operation.needs_attention)
+    return (_problem(config, operation) for operation in incomplete if operation.kind not in PATCH_KINDS)
+
+
+def problems_of_other_groups(config: Config, group: str) -> list[Problem]:
+    """Return those of these problems whose operation has worked on groups, but not on this one."""
+    problems = []
+    for operation in config.operations:
+        groups = [lock.name for lock in operation.locks if lock.kind == "group"]
+        if operation.needs_attention and groups and group not in groups:
+            problems.append(_problem(config, operation))
+    return problems
+
+
+def _problem(config: Config, operation: Operation) -> Problem:
+    error = operation.progress.error
+    intro = f"{operation.progress.left_behind.rstrip('.')}. Then dismiss this problem:"
+    return Problem(
+        code="operation-incomplete",
+        health=Health.DEGRADED,
+        kind="cluster",
+        object=config.name,
+        summary=f"Operation {operation.number} ({operation.description}) is incomplete",
+        cause=error.message.rstrip(".") if error else "its clean-up failed",
+        next_step=advice(intro, "operation cancel", number=str(operation.number)),
+        since_ms=operation.ended_ms,
+    )

@@ -1,0 +1,455 @@
+"""The health of replicated services: the role and lag of each replica, and the problems of stopped replication.
+
+It applies to every type that promotes replicas. Problems follow from the configuration alone, so that all nodes agree
+on them. The replicas' own figures only add detail.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+from clussvc.diagnostics.model import RESTART_PENDING, Health, Problem, Situation, restart_advice
+from clussvc.diagnostics.observed import is_current
+from clussvc.diagnostics.rules.database_operations import unfinished_operations
+from clussvc.diagnostics.rules.link_problems import running_outside
+from clussvc.diagnostics.rules.patching import patch_advice
+from clussvc.diagnostics.rules.primary_address import address_mismatches, unapplied_address
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
+from clussvc.global_update.instances import possible_nodes, replicas_of
+from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
+from clussvc.groups.promotion import lacking_data, not_a_candidate
+from clussvc.groups.switchover import broken_replication
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.index import index_of
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.failures import root_cause
+from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
+from clussvc.model.resources.replicas import NOT_STREAMING
+from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import advice
+from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions, missing_strict_replicas, node_options
+
+PRIMARY: Final = "primary"
+REPLICA: Final = "replica"
+POSTGRESQL_PORT: Final = 5432
+CAUSES_MAX: Final = 4
+_PENDING_SETTINGS: Final = re.compile(r"a restart is pending to apply ([\w.]+(, [\w.]+)*)")
+"""The part of a PostgreSQL primary's status that names the server settings which it could not reload."""
+_LOWERED_SETTINGS: Final = re.compile(r"a switchover cannot lower ([\w.]+(, [\w.]+)*)")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Replica:
+    """The data of a replicated service on one node."""
+
+    node: Node
+    resource: Resource | None
+    """The instance of the replica resource that the node owns."""
+    role: str
+    """``primary``, ``replica``, or empty if nothing runs on the node."""
+    in_sync: bool | None
+    """Whether it may be promoted without losing commits; None if the service keeps no synchronous set."""
+    candidate: bool | None = None
+    """Whether its promotion score and its replication permit a promotion; None if neither is known."""
+    lag_bytes: int | None
+    """How much the primary has written that the replica has not received; None if unknown."""
+    lag_ms: int | None
+    """The time from the first to the last of those writes."""
+    status: str
+    """The primary's description of the replica in this term, or an empty string."""
+    exclusion: str = ""
+    """Why it is deliberately out of sync, as words that follow "the replica on NODE"."""
+    figures: Figures
+    replay_lag_bytes: int | None = None
+    """How much the primary has written that the replica has not replayed; None unless it is known to stream."""
+    replay_lag_ms: int | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Replication:
+    """One replicated service."""
+
+    primary: Resource
+    """The resource that promotes a replica."""
+    group: Group
+    """The parallel group of the replicas."""
+    replicas: tuple[Replica, ...]
+    """One for each node that has an instance or lacks one that it should have, including the primary's."""
+    properties: Mapping[str, PropertyValue]
+    """The private properties of the replica resource."""
+    is_standby_cluster: bool = False
+    """Whether all replicas follow an external source. The primary resource then promotes none."""
+
+    @property
+    def is_postgresql(self) -> bool:
+        """Whether it is a database of the built-in PostgreSQL types."""
+        return self.primary.type == PRIMARY_TYPE
+
+    @property
+    def wanted_in_sync(self) -> int:
+        """The number of replicas besides the primary that should be in sync."""
+        return max(sum(not each.exclusion for each in self.replicas) - 1, 0)
+
+    @property
+    def blocks_commits(self) -> bool:
+        """Whether a running primary in strict mode lacks the replicas to acknowledge commits."""
+        return any(each.role == PRIMARY for each in self.replicas) and missing_strict_replicas(self.primary) > 0
+
+    def has(self, group: Group) -> bool:
+        """Return whether this is the group of the primary or of the replicas."""
+        return group.id in (self.primary.group, self.group.id)
+
+    def reported(self, figure: str) -> list[int]:
+        """Return the values of a figure on the nodes that report it."""
+        return [each.figures[figure] for each in self.replicas if figure in each.figures]
+
+    @property
+    def sync_replicas(self) -> int | None:
+        """The number of running replicas besides the primary that are in sync; None without a synchronous set."""
+        if all(each.in_sync is None for each in self.replicas):
+            return None
+        return sum(bool(each.in_sync) and each.role == REPLICA for each in self.replicas)
+
+
+def replications(config: Config, figures: ClusterFigures = NO_FIGURES) -> list[Replication]:
+    """Return all replicated services."""
+    used = index_of(config.resources).types
+    promoting = {each.name for each in config.types.values() if each.declaration.leads and each.name in used}
+    found = []
+    for primary in (each for each in config.resources.values() if each.type in promoting) if promoting else ():
+        if instances := replicas_of(config, primary):
+            found.append(_service(config, primary, instances, figures))
+    return found
+
+
+def _service(config: Config, primary: Resource, instances: list[Resource], figures: ClusterFigures) -> Replication:
+    assert instances[0].instance_of is not None
+    base, excluded = config.resources[instances[0].instance_of], exclusions(config, primary)
+    is_standby = primary.type == PRIMARY_TYPE and bool(base.private.get("Standby"))
+    # The primary resource of a standby cluster only watches a replica, which gives that replica no role.
+    acting = replace(primary, state=ResourceState.OFFLINE, in_step=(), standings=()) if is_standby else primary
+    owners = {config.groups[each.group].owned: each for each in instances}
+    nodes = [each for each in possible_nodes(config, base.group) if each in owners or None in owners]
+    replicas = (_replica(config, acting, config.nodes[key], owners.get(key), excluded.get(key, "")) for key in nodes)
+    return Replication(
+        primary=primary,
+        group=config.groups[base.group],
+        replicas=tuple(_with_figures(each, figures) for each in replicas),
+        properties=base.private,
+        is_standby_cluster=is_standby,
+    )
+
+
+def _data_problem(config: Config, primary: Resource, node: Node) -> str | None:
+    """Return why the replica's data rule out its promotion. During a move they are still being compared."""
+    is_stopped = primary.state is ResourceState.OFFLINE and config.groups[primary.group].move is None
+    lacking = lacking_data(config, primary, node.id) if is_stopped else None
+    return broken_replication(config, primary, node.id) or lacking
+
+
+def _replica(config: Config, primary: Resource, node: Node, resource: Resource | None, exclusion: str) -> Replica:
+    owner = config.groups[primary.group].owned if primary.state is ResourceState.ONLINE else None
+    running = resource is not None and resource.state is ResourceState.ONLINE
+    statuses = {each.node: each for each in primary.standings}
+    own, newest = statuses.get(node.name), statuses.get(config.node_name(owner))
+    outdated = NOT_CAUGHT_UP.at_level(config.level)
+    current = own is not None and own.words != outdated
+    in_sync = node.id in primary.in_step if primary.in_step and not uses_scores(config, primary) else None
+    candidate = None
+    if uses_scores(config, primary):
+        ruled_out = not_a_candidate(config, primary, node.id) is not None
+        candidate = running and not ruled_out if ruled_out or own is not None else None
+    if node.id != owner and _data_problem(config, primary, node):
+        candidate = False
+    lag_bytes = lag_ms = None
+    if own and own.until_ms and newest and newest.until_ms and newest.words != outdated and (current or not in_sync):
+        lag_bytes = max(newest.fitness - own.fitness, 0)
+        if current:
+            lag_ms = max(newest.until_ms - own.until_ms, 0) if lag_bytes else 0
+    return Replica(
+        node=node,
+        resource=resource,
+        role=PRIMARY if node.id == owner else REPLICA if running else "",
+        in_sync=in_sync,
+        candidate=candidate,
+        lag_bytes=lag_bytes,
+        lag_ms=lag_ms,
+        status=own.words if own is not None and current else "",
+        exclusion="" if node.id == owner else exclusion,
+        figures={},
+    )
+
+
+def _with_figures(replica: Replica, known: ClusterFigures) -> Replica:
+    resource = replica.resource
+    if resource is None or resource.state not in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
+        return replica
+    figures = known.get((replica.node.id, resource.id), {})
+    if replica.role != REPLICA or "replay_lag_bytes" not in figures:
+        return replace(replica, figures=figures)
+    lag = figures["receive_lag_bytes"], figures["receive_lag_ms"]
+    if replica.in_sync is False and not replica.exclusion and replica.status:
+        # The primary notices a stalled connection seconds before the replica does.
+        lag = max(lag, (replica.lag_bytes or 0, replica.lag_ms or 0))
+    return replace(
+        replica,
+        figures=figures,
+        lag_bytes=lag[0],
+        lag_ms=lag[1],
+        replay_lag_bytes=max(figures["replay_lag_bytes"], lag[0]),
+        replay_lag_ms=max(figures["replay_lag_ms"], lag[1]),
+    )
+
+
+def replication_problems(situation: Situation) -> Iterator[Problem]:
+    """Report the running replicas that are out of sync, and the redundancy that their primary has lost."""
+    config = situation.config
+    if not is_current(situation.view):
+        return
+    yield from _address_problems(config)
+    for service in replications(config):
+        is_online = service.primary.state is ResourceState.ONLINE
+        if service.is_postgresql:
+            group = config.groups[service.primary.group].name
+            yield from unfinished_operations(config, group, service.properties, is_online=is_online)
+        if not is_online or service.is_standby_cluster:
+            continue
+        yield from _blocked_commits(config, service)
+        yield from _disconnected_exclusions(situation, service)
+        yield from _pending_restart(config, service)
+        behind = [each for each in service.replicas if _is_behind(each)]
+        if behind:
+            yield _lost_redundancy(situation, service, behind)
+        for each in behind:
+            if each.resource is not None and each.role == REPLICA:
+                state = "not a candidate for promotion" if each.in_sync is None else "out of sync"
+                yield Problem(
+                    code="replica-out-of-sync",
+                    health=Health.DEGRADED,
+                    kind="resource",
+                    object=each.resource.name,
+                    group=service.group.name,
+                    node=each.node.name,
+                    summary=f"{each.resource.name} on {each.node.name} is {state}",
+                    cause=_cause(situation, service, each),
+                    next_step=_next_step(situation, service, each),
+                )
+
+
+def _blocked_commits(config: Config, service: Replication) -> Iterator[Problem]:
+    if service.blocks_commits:
+        group = config.groups[service.primary.group]
+        yield Problem(
+            code="commits-blocked",
+            health=Health.FAILED,
+            kind="resource",
+            object=service.primary.name,
+            group=group.name,
+            node=config.node_name(group.owned),
+            summary=f"{group.name} acknowledges no commits",
+            cause="too few replicas are in sync for strict mode",
+            next_step=advice(
+                "Start a replica, or accept unreplicated commits:",
+                "postgresql durability",
+                {"no-strict": True, "force": True},
+                group=group.name,
+            ),
+        )
+
+
+def _disconnected_exclusions(situation: Situation, service: Replication) -> Iterator[Problem]:
+    """Report replicas that need not be in sync, but should stream. A delayed one may not stream for its whole delay."""
+    config = situation.config
+    for each in service.replicas:
+        disconnected = each.exclusion and each.role == REPLICA and each.status.startswith(NOT_STREAMING)
+        if disconnected and each.resource and not node_options(config, service.primary, each.node.id).delay_s:
+            yield Problem(
+                code="replica-not-streaming",
+                health=Health.DEGRADED,
+                kind="resource",
+                object=each.resource.name,
+                group=service.group.name,
+                node=each.node.name,
+                summary=f"{each.resource.name} on {each.node.name} does not replicate",
+                cause=f"the replica on {each.node.name} {each.status}",
+                next_step=_next_step(situation, service, each),
+            )
+
+
+def _address_problems(config: Config) -> Iterator[Problem]:
+    """Report a wrong LeaderAddress, also while replication still works or the database is offline."""
+    for each in address_mismatches(config):
+        group, step = config.groups[each.primary.group], f"Make the addresses equal: {each.remedy}"
+        if each.address.awaits_restart_for("Address"):
+            step = restart_advice(f"{step}. Then apply the address:", config, each.address)
+        yield Problem(
+            code="primary-address-mismatch",
+            health=Health.DEGRADED,
+            kind="resource",
+            object=each.primary.name,
+            group=group.name,
+            summary=f"{group.name} and its replicas disagree on the address of the primary",
+            cause=each.cause,
+            next_step=step,
+        )
+
+
+def _wrong_address(config: Config, service: Replication) -> tuple[str, str] | None:
+    """Return the cause and the next step if the replicas connect to an address that the primary does not have."""
+    mismatch = next((each for each in address_mismatches(config) if each.primary.id == service.primary.id), None)
+    unapplied = unapplied_address(config, service.primary)
+    if mismatch is not None and unapplied is None:
+        return mismatch.cause, f"Make the addresses equal: {mismatch.remedy}"
+    if mismatch is None and unapplied is not None:
+        cause = f"the replicas connect to the new Address of {unapplied.name}, which still runs with the previous one"
+        return cause, restart_advice("Apply the address:", config, unapplied)
+    return None
+
+
+def _is_behind(replica: Replica) -> bool:
+    if replica.role == PRIMARY or replica.exclusion:
+        return False
+    if replica.in_sync is None:
+        return replica.role == REPLICA and replica.candidate is False
+    return not replica.in_sync
+
+
+def _lost_redundancy(situation: Situation, service: Replication, behind: list[Replica]) -> Problem:
+    config = situation.config
+    group = config.groups[service.primary.group]
+    others = service.wanted_in_sync
+    alone = len(behind) >= others
+    ready = "to promote" if service.sync_replicas is None else "in sync"
+    causes = dict.fromkeys(_cause(situation, service, each) for each in behind[:CAUSES_MAX])
+    return Problem(
+        code="no-sync-replica" if alone else "replication-degraded",
+        health=Health.DEGRADED,
+        kind="resource",
+        object=service.primary.name,
+        group=group.name,
+        node=config.node_name(group.owned),
+        summary=f"{group.name} has no replica {ready} and cannot fail over"
+        if alone
+        else f"{group.name} has only {others - len(behind)} of {others} replicas {ready}",
+        cause="; ".join([*causes, *([f"and {len(behind) - CAUSES_MAX} more"] if behind[CAUSES_MAX:] else [])]),
+        next_step=_next_step(situation, service, behind[0]),
+    )
+
+
+def stale_replicas(situation: Situation, group: Group) -> dict[NodeId, tuple[str, str]]:
+    """Return the nodes that are up but whose replica cannot become the group's primary, with cause and next step."""
+    config, found = situation.config, {}
+    for service in (each for each in replications(config) if each.primary.group == group.id):
+        for each in service.replicas:
+            if not each.node.up or each.in_sync is not False or each.role == PRIMARY:
+                continue
+            if each.exclusion:
+                step = advice("See the options of each node:", "postgresql status", group=group.name)
+                found[each.node.id] = f"the replica on {each.node.name} {each.exclusion}", step
+            elif each.role == REPLICA and service.primary.state is not ResourceState.ONLINE:
+                cause = f"the replica on {each.node.name} is out of sync and may lack commits"
+                found[each.node.id] = cause, f"The replica on {each.node.name} can catch up only when a primary runs."
+            else:
+                cause = _cause(situation, service, each)
+                subject = f"the replica on {each.node.name} "
+                if cause.startswith(subject):
+                    cause = f"{subject}is out of sync, because it {cause.removeprefix(subject)}"
+                found[each.node.id] = cause, _next_step(situation, service, each)
+    return found
+
+
+def _failure(resource: Resource) -> str:
+    """Return the root cause of a failure from which a replica has not recovered, or an empty string."""
+    details = [each.detail for each in resource.failures if not each.recovered]
+    if resource.state is ResourceState.FAILED and not details:
+        details = [resource.detail]
+    return root_cause(details[-1]) if details else ""
+
+
+def _cause(situation: Situation, service: Replication, replica: Replica) -> str:
+    config, node = situation.config, replica.node.name
+    if outside := running_outside(replica.node, situation.view):
+        return outside[0]
+    if not replica.node.up:
+        return f"{node} is down"
+    if replica.resource is None:
+        return f"{node} runs no replica"
+    if not replica.resource.persistent_state:
+        by = situation.history.stopped_by([replica.resource])
+        return f"the replica on {node} {f'was stopped {by}' if by else 'is set to offline'}"
+    if replica.role != REPLICA and (failure := _failure(replica.resource)):
+        return f"the replica on {node} has failed ({failure})"
+    if replica.role != REPLICA:
+        return f"the replica on {node} {replica.resource.state.phrase}"
+    if replica.in_sync is None:
+        broken = _data_problem(config, service.primary, replica.node)
+        return broken or not_a_candidate(config, service.primary, replica.node.id) or ""
+    if wrong := _wrong_address(config, service):
+        return wrong[0]
+    return f"the replica on {node} {replica.status or NOT_STREAMING}"
+
+
+def _next_step(situation: Situation, service: Replication, replica: Replica) -> str:
+    config, node, resource = situation.config, replica.node.name, replica.resource
+    if outside := running_outside(replica.node, situation.view):
+        return f"{outside[1]}. Its replica then catches up by itself."
+    if patching := patch_advice(config, replica.node):
+        return patching
+    if not replica.node.up:
+        return f"Start {node}. Its replica then catches up by itself."
+    if resource is not None and replica.role != REPLICA:
+        group = config.groups[resource.group].name
+        if not resource.persistent_state:
+            return advice(f"Start the replica on {node}:", "group start", group=group)
+        if _failure(resource):
+            return advice(f"Fix the cause on {node}, then run:", "group start", group=group)
+    if resource is None or replica.role != REPLICA:
+        return advice(f"See what the replica on {node} is waiting for:", "explain", name=service.group.name)
+    if wrong := _wrong_address(config, service):
+        return wrong[1]
+    return advice(
+        f"If it does not catch up, check {_channel(config, service, node)}, and the server and the disk of {node}, or"
+        " restart the replica:",
+        "resource restart",
+        resource=resource.name,
+    )
+
+
+def _channel(config: Config, service: Replication, node: str) -> str:
+    """Describe the connection through which the replica on a node replicates."""
+    owner = config.groups[service.primary.group].owned
+    port = service.properties.get("Port", POSTGRESQL_PORT if service.is_postgresql else None)
+    target = "the primary" if owner is None else config.node_name(owner)
+    detail = f"TCP port {port}, " if port else ""
+    return f"the replication connection from {node} to {target} ({detail}both directions, large packets too)"
+
+
+def pending_settings(replica: Replica) -> str:
+    """Return the settings for which a primary needs a restart, or an empty string."""
+    found = _PENDING_SETTINGS.search(replica.status) if replica.role == PRIMARY else None
+    return found[1] if found else ""
+
+
+def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
+    for each in service.replicas:
+        if pending := pending_settings(each):
+            group = config.groups[service.primary.group].name
+            cause, step = f"the server cannot reload {pending}", advice("Switch over:", "group move", group=group)
+            if lowered := _LOWERED_SETTINGS.search(each.status):
+                cause += f", and a switchover cannot lower {lowered[1]}"
+                step = restart_advice("Restart the primary on its node:", config, service.primary)
+            yield Problem(
+                code=RESTART_PENDING,
+                health=Health.DEGRADED,
+                kind="resource",
+                object=service.primary.name,
+                group=group,
+                node=each.node.name,
+                summary=f"{service.primary.name} has a restart pending",
+                cause=cause,
+                next_step=step,
+            )

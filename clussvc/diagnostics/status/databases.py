@@ -1,0 +1,109 @@
+"""The status of a replicated PostgreSQL database: its durability, backups and archive, and the server on each node."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication, pending_settings, replications
+from clussvc.model.config import Config, Group, Node
+from clussvc.model.states import ResourceState
+from clussvc.resources.replicas.exclusions import IN_ANOTHER_SITE, node_options
+
+if TYPE_CHECKING:
+    from clussvc.api.results.health import DatabaseServer, DatabaseStatus
+
+SYNCHRONOUS: Final = "synchronous"
+QUORUM: Final = "quorum"
+ASYNCHRONOUS: Final = "asynchronous"
+STANDBY: Final = "standby"
+MODES: Final = (SYNCHRONOUS, QUORUM, ASYNCHRONOUS, STANDBY)
+
+
+def database_nodes(config: Config, group: Group | None = None) -> list[Node]:
+    """Return the nodes that may have figures for the database of this group, or for any database."""
+    services = (each for each in replications(config) if each.is_postgresql and (group is None or each.has(group)))
+    return [*{one.node.id: one.node for each in services for one in each.replicas if one.resource}.values()]
+
+
+def mode_of(service: Replication) -> str:
+    """Return the configured durability mode."""
+    if service.is_standby_cluster:
+        return STANDBY
+    values = service.primary.private
+    return ASYNCHRONOUS if values.get("Asynchronous") else QUORUM if values.get("SynchronousCount") else SYNCHRONOUS
+
+
+def _describe_mode(service: Replication) -> str:
+    mode, values = mode_of(service), service.primary.private
+    if mode in (STANDBY, ASYNCHRONOUS):
+        return "standby cluster" if mode == STANDBY else mode
+    count = f"any {values['SynchronousCount']}" if mode == QUORUM else "all in sync"
+    options = {count: True, "strict": values.get("Strict"), "remote_apply": service.properties.get("RemoteApply")}
+    return f"synchronous ({', '.join(text for text, applies in options.items() if applies)})"
+
+
+def database_report(config: Config, service: Replication, now_ms: int) -> DatabaseStatus:
+    """Describe the database. A value that is unknown or stale is None."""
+    backlogs, failed = service.reported("archive_backlog"), service.reported("backup_failed")
+    return {
+        "group": config.groups[service.primary.group].name,
+        "replica_group": service.group.name,
+        "at_ms": now_ms,
+        "mode": mode_of(service),
+        "durability": _describe_mode(service),
+        "has_backups": bool(service.properties.get("BackupStanza")),
+        "backup_failed": any(failed) if failed else None,
+        "archive_backlog": sum(backlogs) if backlogs else None,
+        "last_backup_s": max(service.reported("last_backup_s"), default=None),
+        "last_full_backup_s": max(service.reported("last_full_backup_s"), default=None),
+        "archive_backlog_age_s": max(service.reported("archive_backlog_age_s"), default=None),
+        "nodes": [_node_row(config, service, each) for each in service.replicas],
+    }
+
+
+def _node_row(config: Config, service: Replication, replica: Replica) -> DatabaseServer:
+    figures, options = replica.figures, node_options(config, service.primary, replica.node.id)
+    version, position = figures.get("server_version"), figures.get("position")
+    delay_ms = 1000 * options.delay_s or figures.get("delay_ms", 0)
+    notes = {
+        f"delayed by {delay_ms / 1000:.10g} s": delay_ms,
+        "never promoted": options.never_promoted or replica.exclusion.startswith("is never promoted"),
+        "never synchronous": options.never_synchronous,
+        "other site": replica.exclusion == IN_ANOTHER_SITE,
+        "restart pending": pending_settings(replica),
+    }
+    return {
+        "node": replica.node.name,
+        "address": replica.node.addresses[0],
+        "role": replica.role,
+        "state": _state(replica),
+        "in_sync": replica.in_sync,
+        "timeline": figures.get("timeline"),
+        "lsn": f"{position >> 32:X}/{position & 0xFFFF_FFFF:X}" if position else None,
+        "receive_lag_bytes": replica.lag_bytes if replica.role != PRIMARY else None,
+        "receive_lag_ms": replica.lag_ms if replica.role != PRIMARY else None,
+        "replay_lag_bytes": replica.replay_lag_bytes,
+        "replay_lag_ms": replica.replay_lag_ms,
+        "clone_percent": figures.get("clone_percent"),
+        "version": f"{version // 10_000}.{version % 10_000}" if version else None,
+        "notes": [text for text, applies in notes.items() if applies],
+    }
+
+
+def _state(replica: Replica) -> str:
+    figures = replica.figures
+    if not replica.node.up:
+        return "node down"
+    if replica.resource is None:
+        return "no replica"
+    if "clone_percent" in figures:
+        return "cloning"
+    if replica.resource.state is not ResourceState.ONLINE:
+        return str(replica.resource.state.value).lower()
+    if "in_recovery" not in figures:
+        return "unknown"
+    if not figures["in_recovery"]:
+        return "running"
+    if figures.get("replay_paused"):
+        return "replay paused"
+    return "streaming" if figures.get("streaming") else "not streaming"

@@ -1,0 +1,37 @@
+"""Present problems that make a node failure analysis meaningless."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.model import Health
+from clussvc.diagnostics.observed import unreachable_nodes
+from clussvc.diagnostics.resilience import Resilience
+from clussvc.diagnostics.rules.link_problems import indispensable_nodes
+
+
+def tolerance_obstacle(found: Assessment, *, links: bool = True) -> Resilience | None:
+    """Return why the cluster cannot be said to tolerate a node failure now, or None if the analysis applies.
+
+    ``links`` is whether to include the single nodes that failed links make indispensable.
+    """
+    if not found.is_current:
+        return Resilience(safe=False, because=(found.headline,))
+    because = [
+        f"{found.config.node_name(each)} is unreachable." for each in unreachable_nodes(found.config, found.view)
+    ]
+    failed = dict.fromkeys(each.group for each in found.problems if each.health is Health.FAILED and each.group)
+    because += (f"{name} has already failed." for name in list(failed)[:10])
+    because += indispensable_nodes(found.config, found.view).values() if links else ()
+    return Resilience(safe=False, because=tuple(because)) if because else None
+
+
+def tolerance(found: Assessment, analyze: Callable[[], Resilience]) -> Resilience:
+    """Return the present obstacles, followed by the results of the analysis if the nodes' states are known."""
+    obstacle = tolerance_obstacle(found)
+    if obstacle is None:
+        return analyze()
+    if not found.is_current or unreachable_nodes(found.config, found.view):
+        return obstacle
+    return Resilience(safe=False, because=(*obstacle.because, *analyze().because))

@@ -1,0 +1,1 @@
+"""Validation: the rules that need probes of the nodes, or that describe weaknesses instead of present faults."""

@@ -1,1 +1,0 @@
-"""Status and health: desired state, observed state and problem records, which every interface shows alike."""

@@ -1,1 +1,0 @@
-"""Problems and reports about group dependencies and capacity."""

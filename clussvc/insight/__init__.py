@@ -1,1 +1,0 @@
-"""Explanations, validation and diagnosis, computed from the configuration, event history and node reports."""

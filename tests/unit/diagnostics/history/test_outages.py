@@ -1,0 +1,154 @@
+"""Outages and availability, from histories of a few events. Times are in seconds."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from clussvc.diagnostics.history.availability import availability
+from clussvc.diagnostics.history.outages import EventIndex
+from clussvc.diagnostics.history.past import describe_outage
+from clussvc.diagnostics.history.patterns import diagnose
+from clussvc.global_update.undo_marks import undo_cause
+from clussvc.model.outages.node import STOPPED_EARLIER, with_times
+from clussvc.model.records import GAP, Author, HistoryEntry, Record
+from clussvc.model.reports import Severity
+from clussvc.model.states import ResourceState
+
+RUNNING = [(1, "node.up", "A"), (1, "node.up", "B"), (10, "group.created", "WEB"), (10, "resource.online", "App")]
+BACK = [(500, "node.up", "A"), (501, "resource.online", "App")]
+POWER_LOSS = with_times("it lost power or was reset", 400_000, 5_000)
+
+
+def history(*events):
+    def record(name, subject, because="", node="A"):
+        kind = name.partition(".")[0]
+        node = subject if kind == "node" else node
+        fields = {"name": name, "kind": kind, "object": subject, "node": node, "severity": Severity.WARNING}
+        return Record(message=because, because=because, **fields)
+
+    ordered = sorted([*RUNNING, *events], key=lambda each: each[0])
+    return [HistoryEntry(cursor=n, at_ms=1_000 * at, record=record(*rest)) for n, (at, *rest) in enumerate(ordered, 1)]
+
+
+def figures(entries, period=(0, 1_010_000), **options):
+    app = SimpleNamespace(name="App", type="Generic Script", state=ResourceState.ONLINE, persistent_state=True)
+    config = SimpleNamespace(instances_of=lambda _: (), resources_of=lambda _: [app])
+    return availability(config, [SimpleNamespace(id="g", name="WEB")], entries, (0, 1_010_000), period, **options)[0]
+
+
+@pytest.mark.parametrize(
+    ("events", "downtime"),
+    [
+        ([*BACK, (500, "node.outage", "A", POWER_LOSS)], "about 6 min"),
+        (BACK, "at least 1.0 s"),
+        (
+            [
+                (500, "node.up", "B"),
+                (500, "cluster.outage", "C", with_times("quorum was lost", 60_000, 0), "B"),
+                (501, "node.down", "A", "no heartbeat for 1000 ms"),
+                (502, "resource.online", "App", "", "B"),
+            ],
+            "about 62.0 s",
+        ),
+        ([(50, "resource.failed", "App", "is_alive returned false"), (51, "resource.online", "App")], "at least 1.0 s"),
+        ([(50, "resource.failed", "App", "it was ended by SIGKILL"), (51, "resource.online", "App")], "about 1.0 s"),
+    ],
+    ids=["power loss", "no report", "the owner never returns", "hung server", "dead server"],
+)
+def test_the_downtime_says_how_certain_it_is(events, downtime):
+    (outage,) = EventIndex(history(*events)).history("WEB", ["App"]).outages
+    assert f"WEB was down for {downtime}." in describe_outage("WEB", outage, 0)
+
+
+def test_availability_separates_planned_unplanned_and_offline_time():
+    move = [(600, "group.moving", "WEB"), (601, "resource.offline", "App"), (609, "resource.online", "App")]
+    entries = history(*BACK, (500, "node.outage", "A", POWER_LOSS), *move, (910, "group.wanted_offline", "WEB"))
+    found = figures(entries)
+    assert (found.covered_ms, found.offline_ms, found.outages) == (1_000_000, 100_000, 2)
+    assert (found.unplanned_ms, found.planned_ms, found.longest_ms) == (401_000, 9_000, 401_000)
+    assert (found.percent, found.uncertainty_ms) == (pytest.approx(100 * 490 / 900), 5_000)
+    assert figures(entries, (200_000, 300_000)).percent == 0
+
+
+def test_a_move_that_fails_becomes_unplanned():
+    move = [(600, "group.moving", "WEB"), (601, "resource.offline", "App"), (602, "resource.failed", "App")]
+    found = figures(history(*move))
+    assert (found.planned_ms, found.unplanned_ms, found.down_now) == (2_000, 408_000, True)
+
+
+def test_time_without_quorum_is_assumed_to_be_downtime():
+    found = figures(history(), isolated_ms=910_000)
+    assert (found.percent, found.outages, found.down_now, found.unconfirmed_ms) == (90, 1, True, 100_000)
+    assert figures(history((500, "group.wanted_offline", "WEB")), isolated_ms=910_000).percent == 100
+
+
+def test_missed_events_are_not_counted_as_uptime():
+    assert figures(history((910, GAP, "C"))).covered_ms == 100_000
+
+
+def test_diagnose_ignores_failures_that_were_requested():
+    def failures(because):
+        return history(*((at, "resource.failed", "App", because) for at in (20, 30, 40)))
+
+    assert not list(diagnose(failures("an administrator forced it to fail"), []))
+    assert "App fails repeatedly" in next(diagnose(failures("is_alive returned false"), [])).text
+
+
+def test_a_killed_service_gives_a_lower_bound_and_no_second_start_time():
+    exited = (100, "node.down", "A", "the service on A exited, and its resource monitors have terminated all resources")
+    report = (500, "node.outage", "A", with_times("its service exited", 404_000, 5_000))
+    entries = history(exited, (101, "resource.online", "App", "", "B"), (500, "node.up", "A"), report)
+    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
+    sentences = list(describe_outage("WEB", outage, 0))
+    assert "WEB was down for at least 1.0 s." in sentences and figures(entries).at_least
+    assert "After its return, A reported the cause: its service exited." in sentences
+
+
+def test_a_move_to_a_node_that_had_already_failed_gives_the_time_of_that_failure():
+    move = [(103, "group.moving", "WEB"), (103, "resource.offline", "App"), (103, "group.moved", "WEB", "", "B")]
+    entries = history(*move, (106, "node.down", "B", "no heartbeat for 6000 ms"), (107, "resource.online", "App"))
+    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
+    assert "failure at 1970-01-01 00:01:40 UTC, before it began" in list(describe_outage("WEB", outage, 0))[-1]
+    assert figures(entries).unplanned_ms == 4_000
+
+
+@pytest.mark.parametrize(
+    ("before", "because", "down_ms"),
+    [([], undo_cause(5), 8_000), ([], "", 0), ([(50, "group.wanted_offline", "WEB")], undo_cause(5), 0)],
+    ids=["undone", "created anew", "it was offline"],
+)
+def test_the_deletion_of_a_running_group_is_an_outage_if_it_is_undone(before, because, down_ms):
+    deleted = [(100, "resource.deleted", "App"), (100, "group.deleted", "WEB")]
+    events = history(*before, *deleted, (107, "group.created", "WEB", because), (108, "resource.online", "App"))
+    found = figures([replace(each, record=replace(each.record, author=Author(who="root"))) for each in events])
+    assert (found.unplanned_ms, found.down_now) == (down_ms, False)
+
+
+@pytest.mark.parametrize(
+    "because", [f"no heartbeat for 1000 ms{STOPPED_EARLIER}", "its service was restarted 1000 ms ago"]
+)
+def test_a_time_that_counts_from_after_the_loss_does_not_date_it(because):
+    down = (105, "node.down", "A", because)
+    (unreported,) = EventIndex(history(down)).history("WEB", ["App"]).outages
+    entries = history(down, *BACK, (500, "node.outage", "A", POWER_LOSS))
+    (reported,) = EventIndex(entries).history("WEB", ["App"]).outages
+    assert (unreported.onset.at_least, reported.began_ms) == (True, 100_000)
+
+
+def test_any_node_that_lost_quorum_can_date_the_loss_of_the_owner():
+    entries = history(
+        (500, "node.up", "B"),
+        (500, "cluster.outage", "C", with_times("quorum was lost", 60_000, 0), "B"),
+        (500, "node.up", "D"),
+        (500, "node.outage", "D", with_times("quorum was lost: A had not answered for 2.0 s", 60_000, 0)),
+        (501, "node.down", "A", "no heartbeat for 1000 ms"),
+    )
+    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
+    assert (outage.began_ms, outage.onset.uncertainty_ms) == (438_000, 2_000)
+
+
+def test_a_command_that_is_committed_late_does_not_end_the_service_before_it_began():
+    *entries, command = history((11, "group.wanted_offline", "WEB"))
+    index = EventIndex([*entries, replace(command, at_ms=8_000)])
+    assert index.history("WEB", ["App"]).switched_ms == [10_000, 10_000]

@@ -1,0 +1,41 @@
+"""The combination of the nodes' host findings, and the services that start at boot."""
+
+from __future__ import annotations
+
+from clussvc.diagnostics.validate.host.facts import OWN_UNIT, HostFacts, Needs, Unit
+from clussvc.diagnostics.validate.host.report import host_findings
+from clussvc.diagnostics.validate.host.system import boot_findings, units_to_query
+
+
+def test_shared_findings_are_merged_and_none_is_a_failure():
+    finding = {"level": "fail", "area": "boot", "text": "Something.", "remedy": "Fix it."}
+    answers = {
+        "A": {"host_findings": [finding]},
+        "B": {"host_findings": [finding]},
+        "OLD": {"silent": "it cannot answer (KeyError: 'host')"},
+        "OLD-SURVEY": {},
+        "DOWN": {"silent": "it is unreachable"},
+    }
+
+    found = host_findings(answers, up=answers.keys() - {"DOWN"})
+
+    assert [(each.level, each.text) for each in found] == [
+        ("warning", "A, B: Something."),
+        ("warning", "OLD: The host was not checked: it runs an earlier release."),
+    ]
+
+
+def test_a_socket_and_a_packaged_server_count_as_starting_at_boot():
+    needs = Needs(units={"db.service": "DB"}, servers={"nginx": "WEB"})
+    enabled = {OWN_UNIT, "db.socket", "nginx.service"}
+    units = {name: Unit(name=name, enabled=name in enabled) for name in units_to_query(needs)}
+
+    found = boot_findings(HostFacts(units=units), needs)
+
+    assert [each.remedy.split()[-1] for each in found] == ["db.socket", "nginx.service"]
+
+
+def test_a_future_node_need_not_be_enabled():
+    facts = HostFacts(units={OWN_UNIT: Unit(name=OWN_UNIT)})
+
+    assert [len(list(boot_findings(facts, Needs(is_node=each)))) for each in (False, True)] == [0, 1]
