@@ -1,7 +1,7 @@
 """The ``cluster`` command as a click program.
 
 :mod:`cluster_cli.routing` selects the syntax. For that of cluster.exe, click handles only the Unix-style options
-(``--output``, ``--socket``, ``--version``), and everything else goes to :mod:`cluster_cli.execution`.
+(``--output``, ``--socket``, ``--version``), and everything else goes to :mod:`cluster_cli.cluster_exe.execution`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import sys
 import click
 
 from cluster_cli import routing, streams
-from cluster_cli.execution import BAD_SYNTAX, execute, exit_code
+from cluster_cli.cluster_exe.execution import BAD_SYNTAX, execute, exit_code
 
 __all__ = ["BAD_SYNTAX", "execute", "exit_code", "main"]
 

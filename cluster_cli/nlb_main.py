@@ -14,10 +14,11 @@ import click
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
-from cluster_cli import render, streams
-from cluster_cli.execution import BAD_SYNTAX, exit_code
-from cluster_cli.grammar.syntax import SyntaxProblem
+from cluster_cli import streams
+from cluster_cli.cluster_exe.execution import BAD_SYNTAX, exit_code
+from cluster_cli.cluster_exe.syntax import SyntaxProblem
 from cluster_cli.nlb.syntax import parse, usage
+from cluster_cli.output import render
 from cluster_cli.session import CommandFailed, Session, report_of_error
 
 BANNER = "NLB Cluster Control Utility of clussvc"

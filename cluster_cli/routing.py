@@ -13,8 +13,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from clussvc.model.reports import Report
-from cluster_cli import execution, streams
-from cluster_cli.grammar.syntax import SyntaxProblem, is_option, parse
+from cluster_cli import streams
+from cluster_cli.cluster_exe import execution
+from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option, parse
 
 _WITH_ONE_LINE_ERRORS: Final = ("explain", "simulate")
 """Commands that cluster.exe lacks, and that both syntaxes share if the line has no option with a slash."""

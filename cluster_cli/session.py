@@ -16,7 +16,8 @@ from clussvc.model.reports import Report
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Cluster, Failed, Outcome
 from clussvc.operations.cluster import WaitState as WaitState
-from cluster_cli import impact, streams
+from cluster_cli import streams
+from cluster_cli.output import impact
 
 STATUS_PENDING = 997
 """The wait ended but the operation continues (ERROR_IO_PENDING)."""

@@ -41,9 +41,11 @@ MAY_IMPORT = {
     "membership": {"quorum", "global_update"},  # Regroup counts votes, and its results are updates.
     "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
     "resources": {"nlb", "global_update"},  # NLB properties are validated here, and replicas propose updates.
+    "nlb": {"global_update"},  # The hosts of a farm are the instances of a parallel group.
+    "compat": {"resources", "nlb"},  # The types of level 0 validate with their rules.
     "constraints": {"resources"},
     "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
-    "groups": {"membership", "quorum", "resources", "global_update", "constraints"},
+    "groups": {"membership", "quorum", "resources", "global_update", "nlb", "constraints"},
     "core": {"membership", "quorum", "resources", "global_update", "groups"},
     "diagnostics": {"operations", "membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
     "api": {"groups", "diagnostics"},  # Their dataclasses declare some results.
@@ -88,7 +90,7 @@ INTERFACES_MAY_IMPORT = (
 
 WORKS_WITHOUT_A_SERVICE = {
     "cluster_cli.console.identity": ("clussvc.comms.named_certificate",),
-    "cluster_cli.survey": ("clussvc.diagnostics", "clussvc.setup.node_config"),
+    "cluster_cli.remote.survey": ("clussvc.diagnostics", "clussvc.setup.node_config"),
     "cluster_cli.commands": (
         "clussvc.diagnostics",
         "clussvc.global_update.checks.names",
@@ -98,7 +100,7 @@ WORKS_WITHOUT_A_SERVICE = {
         "clussvc.admin.document",
         "clussvc.admin.restore.restoring",
     ),
-    "cluster_cli.file_servers": (
+    "cluster_cli.importers.file_servers": (
         "clussvc.resources.types.shares.smb_conf",
         "clussvc.resources.types.shares.nfs.access",
     ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from clussvc.admin.farm_interfaces import shared_interface_refusal
+from clussvc.admin.checks.network.farm_interfaces import shared_interface_refusal
 from clussvc.diagnostics.validate.findings import FAIL, WARNING, Finding
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError

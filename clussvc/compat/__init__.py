@@ -1,1 +1,1 @@
-"""The only code that knows the sentences of earlier releases, or reads facts out of stored sentences."""
+"""What earlier releases froze: their sentences, the facts inside stored sentences, and the rules of old levels."""

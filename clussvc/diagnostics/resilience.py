@@ -22,7 +22,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.messages import bare_reason
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
-from clussvc.resources.farm_state import farms
+from clussvc.nlb.farm_state import farms
 
 NO_SITES = "No node has a site. Set one with: cluster node set NAME Site=NAME"
 VALID_S = 60.0

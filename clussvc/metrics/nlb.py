@@ -11,8 +11,8 @@ from prometheus_client.core import Metric
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.nlb.farm_state import FarmHealth, HostCondition, farms
 from clussvc.ports import ClusterAccess
-from clussvc.resources.farm_state import FarmHealth, HostCondition, farms
 
 HostStatuses = Mapping[str, Mapping[str, Any]]
 """The answers of this node's hosts to the query ``status``, by farm name."""

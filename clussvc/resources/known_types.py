@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from clussvc.compat.level0_types import LEVEL0_TYPES, check_level0
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration, check_kinds, missing_values
-from clussvc.resources.level0_types import LEVEL0_TYPES, check_level0
 
 
 def known_types(config: Config) -> Mapping[str, RegisteredType]:

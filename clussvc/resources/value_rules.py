@@ -1,7 +1,7 @@
 """Validation rules for private properties that a declaration cannot express.
 
 Types call them when an administrator sets values. Clusters at functional level 0 also call them in ``apply``
-(:mod:`clussvc.resources.level0_types`), so the texts used there are frozen. Each rule returns one sentence per problem.
+(:mod:`clussvc.compat.level0_types`), so the texts used there are frozen. Each rule returns one sentence per problem.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.operations.cluster import Outcome
-from cluster_cli import polling
+from cluster_cli.commands import polling
 from cluster_cli.commands.declaration import IGNORED, argument, flag, option, together
 from cluster_cli.commands.kinds import (
     NODE,
@@ -23,7 +23,7 @@ from cluster_cli.commands.kinds import (
     Word,
 )
 from cluster_cli.output import tables
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import (
     STATUS_PENDING,
     STATUS_RESOURCE_FAILED,

@@ -9,8 +9,8 @@ A command is a typed function that takes a session, sends requests of :mod:`clus
         '''Move a group.'''
 
 The declaration is the command's entry in the Linux style, from which its help, its completion and its form in the web
-console follow. Its first word needs a line in ``SECTIONS``. For an object of :mod:`cluster_cli.grammar.objects`, one
-option there calls the same function. All other subjects get their cluster.exe form from :mod:`.grammar.derived`.
+console follow. Its first word needs a line in ``SECTIONS``. For an object of :mod:`cluster_cli.cluster_exe.objects`,
+one option there calls the same function. Other subjects get their cluster.exe form from :mod:`.cluster_exe.derived`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeVar
 
 from cluster_cli.commands import SUBJECTS
 from cluster_cli.commands.kinds import Word
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 Function = TypeVar("Function", bound=Callable[..., Screen])

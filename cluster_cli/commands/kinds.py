@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.user_input import units
-from cluster_cli.lists import split_list
+from cluster_cli.inputs.lists import split_list
 
 
 class Word:

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.user_input import units
-from cluster_cli import differences, impact
-from cluster_cli.render import Screen
+from cluster_cli.output import differences, impact
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 PRIVATE: Final = "Parameters/"

@@ -24,9 +24,9 @@ from cluster_cli.commands.kinds import (
     Word,
 )
 from cluster_cli.commands.secret_values import Values
-from cluster_cli.lists import joined
+from cluster_cli.inputs.lists import joined
 from cluster_cli.output import tables, terminal
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 _WITH_UNIT: Final = r"(?i)\s*-?[0-9][0-9.]* ?[a-z]"

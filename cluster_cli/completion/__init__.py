@@ -11,9 +11,9 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
-from cluster_cli import render
 from cluster_cli.completion import cluster_exe, linux_style
 from cluster_cli.completion.names import FileNames, Names
+from cluster_cli.output import render
 from cluster_cli.verbs import program
 
 WANTS_FILES: Final = 10

@@ -6,11 +6,11 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS, OBJECTS
+from cluster_cli.cluster_exe.objects.cluster import CLUSTER
+from cluster_cli.cluster_exe.spec import Argument, ObjectSpec, OptionSpec
+from cluster_cli.cluster_exe.syntax import is_option
 from cluster_cli.completion.names import FileNames, Names, assignments
-from cluster_cli.grammar.objects import OBJECT_KEYWORDS, OBJECTS
-from cluster_cli.grammar.objects.cluster import CLUSTER
-from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec
-from cluster_cli.grammar.syntax import is_option
 
 _NAMED_AFTER: Final = {"explain": "object", "validate": "group", "stress": "group", "import": "file"}
 """The kind of name that follows an object's word, where it is not that of the object."""

@@ -8,10 +8,10 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import connect
-from cluster_cli import drawings
 from cluster_cli.commands.diagnosis import validate
 from cluster_cli.console import commands, fields, log_search, nlb_control
 from cluster_cli.console.session import PageSession, unknown_request
+from cluster_cli.output import drawings
 from cluster_cli.session import Session
 
 GROUPS_SHOWN: Final = 100

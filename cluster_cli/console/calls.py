@@ -19,8 +19,8 @@ from cluster_cli.commands.kinds import LocalFile
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.console.transfers import Transfers
-from cluster_cli.local_files import for_remote_user
-from cluster_cli.render import Screen
+from cluster_cli.inputs.local_files import for_remote_user
+from cluster_cli.output.render import Screen
 from cluster_cli.session import UsageError
 
 

@@ -11,7 +11,6 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change, declaration_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.secrets import MASK
-from cluster_cli import render
 from cluster_cli.commands import preview
 from cluster_cli.commands.administration import configuration
 from cluster_cli.commands.services import running
@@ -20,7 +19,8 @@ from cluster_cli.console.calls import Call
 from cluster_cli.console.confinement import confined
 from cluster_cli.console.session import OperationRuns, PageSession
 from cluster_cli.console.transfers import Transfers
-from cluster_cli.render import Screen
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, UsageError, WhatIfStop, report_of_error
 
 NOTES_MAX: Final = 20

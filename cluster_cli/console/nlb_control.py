@@ -13,7 +13,7 @@ from cluster_cli.commands import common, preview
 from cluster_cli.console import commands
 from cluster_cli.console.session import PageSession
 from cluster_cli.nlb.commands import control_hosts, describe_control
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import WhatIfStop
 
 

@@ -18,10 +18,10 @@ from clussvc.admin.client import ClusterClient, CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Selection
 from cluster_cli.console.slots import Slots
-from cluster_cli.event_filters import check_names
 from cluster_cli.http_api.callers import Client, Service
 from cluster_cli.http_api.errors import from_service
 from cluster_cli.http_api.routes import BASE, converted
+from cluster_cli.inputs.event_filters import check_names
 
 PATH: Final = f"{BASE}/events"
 POLL_MS: Final = 5_000

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.states import NodePhase
-from cluster_cli.execution import execute
+from cluster_cli.cluster_exe.execution import execute
 from cluster_cli.lab.cgroups import can_act
 from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node, WaitTimeout, eventually
 

@@ -10,7 +10,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from cluster_cli.monitor.feed import Feed
 from cluster_cli.monitor.layout import plain
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 

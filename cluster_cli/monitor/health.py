@@ -6,8 +6,8 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
-from cluster_cli import render
-from cluster_cli.render import Column, Screen, Table
+from cluster_cli.output import render
+from cluster_cli.output.render import Column, Screen, Table
 from cluster_cli.session import CommandFailed, Session
 
 NOT_HEALTHY: Final = 13

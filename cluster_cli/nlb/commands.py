@@ -18,10 +18,10 @@ from clussvc.api.support.arguments import assigned
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from clussvc.nlb.config.port_rule import RuleScope
-from cluster_cli import render
 from cluster_cli.nlb import health, waiting
 from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, ArgumentShape, NlbInvocation
-from cluster_cli.render import Screen
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, wait_limit
 
 OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004

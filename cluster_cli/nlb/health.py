@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from clussvc import api
 from cluster_cli.nlb.syntax import NlbInvocation
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 STATUS_BY_HEALTH: Final = {"ok": 0, "offline": 0, "degraded": 1, "failed": 2, "unknown": 3}

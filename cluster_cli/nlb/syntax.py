@@ -22,7 +22,7 @@ from typing import Final
 
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from clussvc.nlb.config.port_rule import RuleScope, parse_scope
-from cluster_cli.grammar.syntax import SyntaxProblem, is_option
+from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option
 
 ARGS_MAX: Final = 64
 TIMEOUT_MS_MAX: Final = 600_000

@@ -8,9 +8,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from cluster_cli import commands, impact
+from cluster_cli import commands
 from cluster_cli.nlb.syntax import NlbInvocation
-from cluster_cli.render import Screen
+from cluster_cli.output import impact
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session
 
 POLL_INTERVAL_S: Final = 0.4

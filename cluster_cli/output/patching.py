@@ -7,9 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from clussvc.model.user_input import units
-from cluster_cli import render
-from cluster_cli.output import tables, terminal
-from cluster_cli.render import Screen
+from cluster_cli.output import render, tables, terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 if TYPE_CHECKING:

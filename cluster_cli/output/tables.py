@@ -6,9 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.model.aliases import display_name
-from cluster_cli import render
-from cluster_cli.output import terminal
-from cluster_cli.render import Column, Screen
+from cluster_cli.output import render, terminal
+from cluster_cli.output.render import Column, Screen
 from cluster_cli.session import Session
 
 _COLUMNS: Final[Mapping[str, Mapping[str, str]]] = {

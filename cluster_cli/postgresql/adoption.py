@@ -9,8 +9,8 @@ from clussvc import api
 from clussvc.api.requests import Start
 from cluster_cli.commands.declaration import argument, change, flag, option
 from cluster_cli.commands.kinds import GROUP, NODE, NodePath, Number, Word
+from cluster_cli.output.render import Screen
 from cluster_cli.postgresql import procedure
-from cluster_cli.render import Screen
 from cluster_cli.session import Session, UsageError
 
 _DIRECTORY: Final = NodePath("directory")

@@ -14,10 +14,10 @@ from clussvc.operations.kinds.postgresql.repository import BACKUP_TYPES, finishe
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import GROUP, TEXT, Choice, Number, Word
 from cluster_cli.output import tables, terminal
+from cluster_cli.output.render import Screen, printable
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.postgresql.repository import as_arguments, repository_options
-from cluster_cli.render import Screen, printable
 from cluster_cli.session import Session, UsageError
 
 

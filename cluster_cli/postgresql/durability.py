@@ -18,8 +18,8 @@ from cluster_cli.commands.kinds import (
     Number,
 )
 from cluster_cli.output import terminal
+from cluster_cli.output.render import Screen, printable
 from cluster_cli.postgresql.database import POLL_INTERVAL_S, Database, failure
-from cluster_cli.render import Screen, printable
 from cluster_cli.session import Session, UsageError
 
 APPLY_TIMEOUT_S: Final = 60.0

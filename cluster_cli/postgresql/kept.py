@@ -16,8 +16,8 @@ from cluster_cli.commands.kinds import (
     TEXT,
 )
 from cluster_cli.output import terminal
+from cluster_cli.output.render import Screen, printable
 from cluster_cli.postgresql.database import Database, failure
-from cluster_cli.render import Screen, printable
 from cluster_cli.session import Session
 
 

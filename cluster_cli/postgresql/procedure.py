@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc import api
 from clussvc.api.requests import Change, Start
 from cluster_cli import commands
-from cluster_cli.render import Screen, printable
+from cluster_cli.output.render import Screen, printable
 from cluster_cli.session import Session
 
 if TYPE_CHECKING:

@@ -8,9 +8,9 @@ from cluster_cli.commands.kinds import (
     GROUP,
     NODE,
 )
+from cluster_cli.output.render import Screen
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database
-from cluster_cli.render import Screen
 from cluster_cli.session import Session
 
 

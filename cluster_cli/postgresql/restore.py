@@ -10,10 +10,10 @@ from clussvc.api.requests import Change
 from clussvc.operations.kinds.postgresql.recovery_target import target_of
 from cluster_cli.commands.declaration import argument, change, flag, option
 from cluster_cli.commands.kinds import GROUP, NODE, TEXT, Number, Word
+from cluster_cli.output.render import Screen
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database
 from cluster_cli.postgresql.repository import as_arguments, repository_options
-from cluster_cli.render import Screen
 from cluster_cli.session import Session, UsageError
 
 

@@ -14,9 +14,9 @@ from cluster_cli.commands.kinds import (
     Choice,
 )
 from cluster_cli.output import terminal
+from cluster_cli.output.render import Screen, printable
 from cluster_cli.postgresql.database import POLL_INTERVAL_S, Database, failure
 from cluster_cli.postgresql.durability import wait_limit_s
-from cluster_cli.render import Screen, printable
 from cluster_cli.session import CommandFailed, Session
 
 CREATE_TIMEOUT_S: Final = 15.0

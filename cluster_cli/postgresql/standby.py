@@ -8,9 +8,9 @@ from clussvc import api
 from cluster_cli.commands.declaration import argument, change, flag, option
 from cluster_cli.commands.kinds import FILE, GROUP, SETTING, TEXT, Number, Word
 from cluster_cli.commands.secret_values import read_secret
+from cluster_cli.output.render import Screen
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database
-from cluster_cli.render import Screen
 from cluster_cli.session import Session
 
 

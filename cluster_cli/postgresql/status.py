@@ -10,8 +10,8 @@ from cluster_cli.commands.kinds import (
     GROUP,
 )
 from cluster_cli.output import databases, overview, tables, terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.postgresql.database import Database
-from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_UNHEALTHY, Session
 
 _HEADINGS: Final = ("NODE", "ROLE", "STATE", "IN SYNC", "TL", "LSN", "RECEIVE LAG", "REPLAY LAG", "VERSION", "NOTES")

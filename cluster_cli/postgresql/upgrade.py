@@ -15,9 +15,9 @@ from cluster_cli.commands.kinds import (
     Number,
 )
 from cluster_cli.output import terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.postgresql import procedure
 from cluster_cli.postgresql.database import Database
-from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, Session, UsageError
 
 STEP_S: Final = 300.0

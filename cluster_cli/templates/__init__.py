@@ -28,7 +28,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.mirrors import PHYSICAL_DISK
 from clussvc.model.resources.resource_type import ADDRESS_TYPE, RESET_CONNECTIONS
-from cluster_cli.lists import split_list
+from cluster_cli.inputs.lists import split_list
 from cluster_cli.session import CommandFailed
 
 SHIPPED: Final = Path(__file__).parent

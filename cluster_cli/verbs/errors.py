@@ -8,8 +8,7 @@ from enum import IntEnum, unique
 from typing import Final
 
 from clussvc.model.reports import Report
-from cluster_cli import render
-from cluster_cli.output import terminal
+from cluster_cli.output import render, terminal
 
 
 @unique

@@ -10,10 +10,12 @@ from typing import Any, Final, NamedTuple
 import click
 
 from clussvc.model.reports import Report
-from cluster_cli import execution, render, streams
+from cluster_cli import streams
+from cluster_cli.cluster_exe import execution
+from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.commands import DERIVED, SECTIONS, SUBJECTS, declaration
 from cluster_cli.commands.declaration import commands_of
-from cluster_cli.grammar.objects import OBJECT_KEYWORDS
+from cluster_cli.output import render
 from cluster_cli.session import UsageError
 from cluster_cli.verbs import aliases
 from cluster_cli.verbs.errors import ExitCode, print_failure

@@ -10,10 +10,11 @@ from typing import Any, Final
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
-from cluster_cli import execution, render, streams
+from cluster_cli import streams
+from cluster_cli.cluster_exe import execution
 from cluster_cli.commands.services import running
-from cluster_cli.output import terminal
-from cluster_cli.render import Screen
+from cluster_cli.output import render, terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, UsageError, report_of_error
 from cluster_cli.verbs import errors
 from cluster_cli.verbs.errors import ExitCode

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 
 import click
 
-from cluster_cli.grammar.objects import OBJECT_KEYWORDS
-from cluster_cli.grammar.objects.cluster import CLUSTER
-from cluster_cli.grammar.syntax import SyntaxProblem, parse
+from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
+from cluster_cli.cluster_exe.objects.cluster import CLUSTER
+from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse
 from cluster_cli.main import main
 from cluster_cli.verbs import program
 

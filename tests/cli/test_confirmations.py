@@ -9,10 +9,10 @@ import sys
 import pytest
 
 from clussvc.admin.client import connect
-from cluster_cli import impact
+from cluster_cli.cluster_exe.execution import run_command
+from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.commands.services import moving
-from cluster_cli.execution import run_command
-from cluster_cli.grammar.syntax import parse
+from cluster_cli.output import impact
 from cluster_cli.session import CommandFailed, Session
 from tests.cli.configuration.test_restore import cluster
 

@@ -16,7 +16,7 @@ from clussvc.service.main import _parser as service_parser
 from clussvc.service.start_flags import expand_flags
 from clussvc.setup.node_config import read_node_config
 from cluster_cli import templates
-from cluster_cli.grammar.syntax import parse
+from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.nlb.syntax import parse as parse_nlb
 from cluster_cli.routing import is_linux_style
 from cluster_cli.verbs import program

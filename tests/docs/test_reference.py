@@ -13,7 +13,7 @@ from clussvc.model import ids, settings
 from clussvc.model.aliases import ALIASES
 from clussvc.model.properties import PRIVATE_PROPERTIES_MAX, PROPERTIES
 from clussvc.model.user_input.known_settings import SETTINGS
-from cluster_cli.grammar.objects import OBJECTS
+from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.main import exit_code
 from cluster_cli.nlb.syntax import COMMANDS as NLB_COMMANDS
 from tests.docs import command_tables, type_tables

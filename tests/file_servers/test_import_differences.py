@@ -1,6 +1,6 @@
 """The differential tests of ``cluster import`` with many more generated files."""
 
-from tests.cli.importing.file_servers.test_differences import (
+from tests.cli.importers.file_servers.test_differences import (
     compare_generated_exports,
     compare_generated_smb_confs,
     needs_exportfs,

@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from cluster_cli.pacemaker.formats import to_cib
+from cluster_cli.importers.pacemaker.formats import to_cib
 from cluster_cli.session import CommandFailed
-from tests.cli.importing.support import SAMPLES, meaning
+from tests.cli.importers.support import SAMPLES, meaning
 
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("crm", "pcs", "cibadmin"))), reason="needs crmsh and pcs")
 

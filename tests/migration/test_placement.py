@@ -10,8 +10,8 @@ import pytest
 from benchmarks.peers.placement.__main__ import CONFIGURATIONS
 from benchmarks.peers.placement.comparison import compare
 from benchmarks.peers.placement.scheduler import parse
-from cluster_cli.pacemaker import translate
-from tests.cli.pacemaker.cibs import (
+from cluster_cli.importers.pacemaker import translate
+from tests.cli.importers.pacemaker.cibs import (
     ABC,
     TOGETHER,
     cib,

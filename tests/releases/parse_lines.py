@@ -76,7 +76,7 @@ def meaning(parsed):
 
 
 def main():
-    cluster = module("cluster_cli.grammar.syntax", "cluster_cli.syntax")
+    cluster = module("cluster_cli.cluster_exe.syntax", "cluster_cli.grammar.syntax", "cluster_cli.syntax")
     nlb = module("cluster_cli.nlb.syntax", "cluster_cli.nlb_syntax")
     accepted = []
     for line in (*json.load(sys.stdin), *cluster_lines(cluster), *nlb_lines(nlb)):

@@ -13,8 +13,8 @@ from pathlib import Path
 import click
 import pytest
 
-from cluster_cli.grammar import syntax
-from cluster_cli.grammar.objects.cluster import CLUSTER
+from cluster_cli.cluster_exe import syntax
+from cluster_cli.cluster_exe.objects.cluster import CLUSTER
 from cluster_cli.nlb import syntax as nlb_syntax
 from cluster_cli.routing import grammar_words, is_linux_style
 from cluster_cli.verbs import program

@@ -13,13 +13,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc import codec
+from clussvc.compat.level0_types import LEVEL0_TYPES
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.format_versions import allowed_at_level, author_at_level
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
-from clussvc.resources.level0_types import LEVEL0_TYPES
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.releases.released import RELEASES, released
 from tests.unit.global_update.apply import test_invariants as laws

@@ -14,7 +14,7 @@ from pathlib import Path
 from benchmarks.peers.placement.comparison import compare
 from benchmarks.peers.placement.scheduler import NoAnswer
 from clussvc.model.user_input.text import read_text
-from cluster_cli.pacemaker import translate
+from cluster_cli.importers.pacemaker import translate
 from cluster_cli.session import CommandFailed
 
 CONFIGURATIONS = Path(__file__).parent / "configurations"

@@ -9,7 +9,7 @@ from benchmarks.peers.placement.ours import Cluster, Stuck
 from benchmarks.peers.placement.scheduler import Scheduler, parse
 from benchmarks.peers.placement.situation import Placement, Situation, nodes_of
 from clussvc import api
-from cluster_cli.pacemaker.plan import ImportPlan
+from cluster_cli.importers.pacemaker.plan import ImportPlan
 
 
 @dataclass(slots=True)

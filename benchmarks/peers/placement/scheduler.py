@@ -17,8 +17,8 @@ from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
 from benchmarks.peers.placement.situation import PROMOTED, Placement, Situation
-from cluster_cli.pacemaker.cib import is_true
-from cluster_cli.pacemaker.plan import reachable
+from cluster_cli.importers.pacemaker.cib import is_true
+from cluster_cli.importers.pacemaker.plan import reachable
 
 PROMOTION_SCORE: Final = "10"
 TRANSITIONS_MAX: Final = 5

@@ -20,11 +20,11 @@ from clussvc.model.resources.resource_type import TypeDeclaration, complete_priv
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL, RELOADED_ON_REQUEST
+from clussvc.nlb.balancers import MASTER_REMEDY, master_problem
 from clussvc.nlb.config.properties import AGREED_PROPERTIES, RESTART_PROPERTIES
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
 from clussvc.resources.check_policy import HEALTH_CHECK, needs_trial
 from clussvc.resources.known_types import find_type
-from clussvc.resources.load_balancing import MASTER_REMEDY, master_problem
 from clussvc.resources.reloading import needing_restart
 
 _DECIDED_BY: Final = {"Generic Script": "script", "OCF Agent": "agent"}

@@ -13,8 +13,8 @@ from clussvc.model.resources.deployments import DrainedHost, RolloutMark
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import PLANNED_DRAIN_S
 from clussvc.nlb.control import command_host, format_admin_states
+from clussvc.nlb.farm_state import farms
 from clussvc.ports import ClusterAccess
-from clussvc.resources.farm_state import farms
 
 if TYPE_CHECKING:
     from clussvc.api.results.deployments import CheckResults

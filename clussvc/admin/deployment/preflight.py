@@ -14,10 +14,10 @@ from clussvc.groups.providers import readiness_values
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.failures import naming_node
+from clussvc.nlb.balancers import has_balancer
 from clussvc.ports import ClusterAccess
 from clussvc.resources.alternatives import idle_if_owned
 from clussvc.resources.dependency import dependents_closure, graph_of
-from clussvc.resources.load_balancing import has_balancer
 
 if TYPE_CHECKING:
     from clussvc.api.results.deployments import Preflight

@@ -22,7 +22,7 @@ from clussvc.constraints.dependencies import is_wanted
 from clussvc.model.config import Config, Group
 from clussvc.model.resources.deployments import Revision, in_effect
 from clussvc.model.suggestions import command
-from clussvc.resources.load_balancing import has_balancer
+from clussvc.nlb.balancers import has_balancer
 
 _EARLY_FOR_RUNNING: Final = (api.resource.set_private, api.resource.set_properties, api.resource.remove_dependency)
 

@@ -46,8 +46,8 @@ from clussvc.nlb.control import (
     command_rules,
     format_admin_states,
 )
+from clussvc.nlb.farm_state import Farm, farm_of
 from clussvc.nlb.mac import mac_text
-from clussvc.resources.farm_state import Farm, farm_of
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import (

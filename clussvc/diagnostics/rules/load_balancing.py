@@ -9,7 +9,7 @@ from clussvc.diagnostics.model import Health, Problem, Situation
 from clussvc.diagnostics.observed import is_current
 from clussvc.model.config import Config
 from clussvc.model.states import ResourceState
-from clussvc.resources.farm_state import Farm, FarmProblem, farms
+from clussvc.nlb.farm_state import Farm, FarmProblem, farms
 
 _REPORTED_AS_GROUP_PROBLEMS: Final = ("nlb-host-failed", "nlb-host-pending", "nlb-host-down")
 _SUMMARIES: Final = {

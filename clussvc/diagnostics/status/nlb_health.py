@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.model.config import Config
 from clussvc.nlb.config.port_rule import PortRule
-from clussvc.resources.farm_state import Farm, FarmHealth, FarmHost, FarmProblem, HostCondition
+from clussvc.nlb.farm_state import Farm, FarmHealth, FarmHost, FarmProblem, HostCondition
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import FarmHostRow, FarmHostRule, FarmProblemRow, FarmRow

@@ -10,7 +10,7 @@ from clussvc.global_update.instances import resource_instances
 from clussvc.model.config import Config, Resource
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import NlbProperties
-from clussvc.resources.farm_state import Farm
+from clussvc.nlb.farm_state import Farm
 
 
 def config_mismatches(config: Config, resource: Resource, instance: NlbProperties) -> list[str]:

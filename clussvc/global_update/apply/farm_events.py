@@ -14,7 +14,7 @@ from clussvc.model.config import Config
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.nlb.config.properties import TYPE_NAME
-from clussvc.resources.farm_state import Farm, FarmHealth, farm_alone, farm_of
+from clussvc.nlb.farm_state import Farm, FarmHealth, farm_alone, farm_of
 
 CAUSES_MAX: Final = 4
 

@@ -27,10 +27,10 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
 from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
+from clussvc.nlb.balancers import drains_connections
 from clussvc.resources import check_policy
 from clussvc.resources.alternatives import dispensable, is_subnet_missing, not_allowed_on
 from clussvc.resources.dependency import blocked_by, is_blocked_by
-from clussvc.resources.load_balancing import drains_connections
 from clussvc.resources.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
 from clussvc.resources.state_machine import LocalResource
 

@@ -19,7 +19,7 @@ from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.patching.runs import failed_before
 from clussvc.model.states import MoveCause
-from clussvc.resources.load_balancing import has_balancer
+from clussvc.nlb.balancers import has_balancer
 
 
 def patch_order(config: Config, nodes: Iterable[Node], coordinator: NodeId | None) -> list[Node]:

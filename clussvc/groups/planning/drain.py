@@ -33,7 +33,7 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.sites import nodes_preferred_to
 from clussvc.model.states import MoveCause
-from clussvc.resources.load_balancing import has_balancer, is_last_host
+from clussvc.nlb.balancers import has_balancer, is_last_host
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,16 +16,16 @@ from clussvc.model.resources.deployments import DrainedHost
 from clussvc.model.resources.failures import IGNORED_FAILURE, WAITING_FOR, root_cause
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
-from clussvc.resources.alternatives import without_spares
-from clussvc.resources.check_policy import applies_to
-from clussvc.resources.farm_state import Farm, FarmHost, farms
-from clussvc.resources.load_balancing import (
+from clussvc.nlb.balancers import (
     MASTER_REMEDY,
     has_balancer,
     master_problem,
     outdated_settings,
     team_members,
 )
+from clussvc.nlb.farm_state import Farm, FarmHost, farms
+from clussvc.resources.alternatives import without_spares
+from clussvc.resources.check_policy import applies_to
 from clussvc.resources.reloading import needing_restart
 
 

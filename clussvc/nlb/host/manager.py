@@ -27,6 +27,14 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
+from clussvc.nlb.balancers import (
+    drains_connections,
+    is_avoided,
+    outdated_settings,
+    servers_are_stopping,
+    team_members,
+    unready_reason,
+)
 from clussvc.nlb.config.properties import TYPE_NAME, claimed_addresses, team_id, with_profile
 from clussvc.nlb.host.claim_delivery import FORWARD, forward_claim
 from clussvc.nlb.host.claim_relay import ClaimRelay, verdict_of_local_host
@@ -36,14 +44,6 @@ from clussvc.nlb.mac import address_octets
 from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.ports import ClusterAccess
 from clussvc.resources.known_types import find_type
-from clussvc.resources.load_balancing import (
-    drains_connections,
-    is_avoided,
-    outdated_settings,
-    servers_are_stopping,
-    team_members,
-    unready_reason,
-)
 
 IDLE_MS: Final = 500
 """How long the thread waits for a change when all hosts are up to date."""

@@ -14,7 +14,6 @@ from clussvc.admin.client import CERTIFICATE_FILES, CommandRefused, certificate_
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
-from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import (
@@ -23,7 +22,8 @@ from cluster_cli.commands.kinds import (
     Choice,
     Word,
 )
-from cluster_cli.render import Screen
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState
 
 _NAME: Final = argument("name", TEXT)

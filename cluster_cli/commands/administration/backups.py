@@ -9,7 +9,7 @@ from typing import Any
 from clussvc import api
 from clussvc.linux.files import write_atomically
 from cluster_cli.commands import common
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session
 
 

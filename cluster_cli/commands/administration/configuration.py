@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.api.requests import Change, Start
 from clussvc.operations import waits
-from cluster_cli import commands, history_time, impact, render
+from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import (
@@ -21,7 +21,9 @@ from cluster_cli.commands.kinds import (
     TIME,
     Word,
 )
-from cluster_cli.render import Screen
+from cluster_cli.inputs import history_time
+from cluster_cli.output import impact, render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import (
     STATUS_CANCELLED,
     CommandFailed,
@@ -48,7 +50,7 @@ properties.declare("config", "cluster")
 @flag("--no-defaults", "Omit the values that equal their defaults.")
 def export(session: Session, file: str | None, no_defaults: bool) -> Screen:
     """Write the configuration as YAML, without secrets."""
-    from cluster_cli import documents
+    from cluster_cli.inputs import documents
 
     if no_defaults:
         session.require_level_2_release()
@@ -68,7 +70,7 @@ def schema(session: Session, file: str | None) -> Screen:
 
 def _write(name: str | None, what: str, document: Any, text: str, session: Session) -> Screen:
     """Write an export to a file, or show it."""
-    from cluster_cli import documents
+    from cluster_cli.inputs import documents
 
     if not name or name == "-":
         return Screen(text=text.rstrip("\n"), data=document)
@@ -90,7 +92,7 @@ def apply(session: Session, file: str, prune: bool) -> Screen:
     The FILE - is standard input. --dry-run shows the difference. With --wait or --timeout, it fails unless the groups
     in which it starts resources come online.
     """
-    from cluster_cli import documents
+    from cluster_cli.inputs import documents
 
     document = documents.read(file)
     session.busy("Applying the configuration...")

@@ -6,11 +6,11 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.token import DEFAULT_VALID_S
-from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import TEXT, Amount, Choice
-from cluster_cli.render import Screen
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 _NAME: Final = argument("name", TEXT)

@@ -22,14 +22,14 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.ocf_agents import NO_VALIDATION, OCF_TYPE
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.user_input.text import read_text
-from cluster_cli import file_servers, keepalived, pacemaker
-from cluster_cli.file_servers import destination
-from cluster_cli.file_servers.plan import Plan as SharesPlan
-from cluster_cli.file_servers.sources import FILE_BYTES_MAX, Source, decode
-from cluster_cli.lists import split_list
-from cluster_cli.pacemaker import fencing, formats
-from cluster_cli.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan
-from cluster_cli.render import Screen, printable
+from cluster_cli.importers import file_servers, keepalived, pacemaker
+from cluster_cli.importers.file_servers import destination
+from cluster_cli.importers.file_servers.plan import Plan as SharesPlan
+from cluster_cli.importers.file_servers.sources import FILE_BYTES_MAX, Source, decode
+from cluster_cli.importers.pacemaker import fencing, formats
+from cluster_cli.importers.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output.render import Screen, printable
 from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, Session
 
 

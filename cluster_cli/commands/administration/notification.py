@@ -8,14 +8,13 @@ from typing import Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
-from cluster_cli import render
 from cluster_cli.commands import properties
 from cluster_cli.commands.declaration import argument, change, query
 from cluster_cli.commands.kinds import (
     PROPERTY,
 )
-from cluster_cli.output import terminal
-from cluster_cli.render import Screen
+from cluster_cli.output import render, terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session
 
 PREFIX: Final = "Notify"

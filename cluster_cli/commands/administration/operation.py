@@ -12,14 +12,13 @@ from clussvc.admin.client import CommandRefused
 from clussvc.admin.operations import client
 from clussvc.api.requests import Change, Start
 from clussvc.model.errors import ClusterError
-from cluster_cli import render
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import (
     SECONDS,
     Number,
 )
-from cluster_cli.output import tables, terminal
-from cluster_cli.render import Screen
+from cluster_cli.output import render, tables, terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
 
 if TYPE_CHECKING:

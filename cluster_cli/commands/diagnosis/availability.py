@@ -10,13 +10,13 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_duration, format_time
-from cluster_cli import render
 from cluster_cli.commands.declaration import argument, query
 from cluster_cli.commands.diagnosis import events
 from cluster_cli.commands.kinds import (
     GROUP,
 )
-from cluster_cli.render import Column, Screen, Table
+from cluster_cli.output import render
+from cluster_cli.output.render import Column, Screen, Table
 from cluster_cli.session import Session
 
 FIGURES: Final = ("Available", "Unplanned", "Planned", "Outages", "Longest", "Observed")

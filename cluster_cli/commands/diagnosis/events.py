@@ -14,14 +14,14 @@ from clussvc.admin.client import POLL_EVENTS_MAX
 from clussvc.compat import answers
 from clussvc.model.records import Selection
 from clussvc.model.user_input import units
-from cluster_cli import render
 from cluster_cli.commands.declaration import flag, option, query, together
 from cluster_cli.commands.kinds import (
     TIME,
     Number,
     Word,
 )
-from cluster_cli.render import Screen
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
 EVENTS_SHOWN: Final = 50
@@ -60,7 +60,7 @@ def list_(
     only = {name: value for name, value in filters.items() if value}
     events, cursor = _read(session, limit or EVENTS_SHOWN, after, only)
     if not events and (only or after is not None):
-        from cluster_cli.event_filters import explain_no_match
+        from cluster_cli.inputs.event_filters import explain_no_match
 
         explain_no_match(session, only, follow=follow)
     if follow:

@@ -16,7 +16,7 @@ from cluster_cli.commands.kinds import (
     Word,
 )
 from cluster_cli.commands.preview import describe_consequences, paragraphs
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 MEASURED_S: Final = 10

@@ -21,7 +21,6 @@ from clussvc.model.security.redaction import without_secrets
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
 from clussvc.model.service_log.tracing import COMPONENTS
-from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together
 from cluster_cli.commands.diagnosis import validate
@@ -33,8 +32,9 @@ from cluster_cli.commands.kinds import (
     Choice,
     Word,
 )
-from cluster_cli.lists import split_list
-from cluster_cli.render import Screen
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 SHOWN_MINUTES: Final = 10
@@ -90,7 +90,7 @@ def _keys_of(session: Session, name: str) -> set[str]:
 @_SELECTION
 def export(session: Session, directory: str, age_s: int | None, node: str | None, local_time: bool) -> Screen:
     """Write one file for each node, and a merged one."""
-    from cluster_cli import documents
+    from cluster_cli.inputs import documents
 
     session.busy("Collecting the logs...")
     files, path = _files(session, _logs(session, node, age_s), local_time), Path(directory)

@@ -11,8 +11,8 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.errors import ClusterError
-from cluster_cli import render
-from cluster_cli.render import Screen
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 FOLLOW_LINES: Final = 20

@@ -14,7 +14,7 @@ from cluster_cli.commands.kinds import (
     GROUP,
 )
 from cluster_cli.output import overview, terminal
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_UNHEALTHY, CommandFailed, Session, UsageError
 
 FULL_LINES_MAX: Final = 5_000

@@ -16,14 +16,14 @@ from functools import partial
 from typing import Any, Final
 
 from clussvc import api
-from cluster_cli import render
 from cluster_cli.commands.declaration import argument, change, option
 from cluster_cli.commands.kinds import (
     GROUP,
     SECONDS,
 )
 from cluster_cli.commands.services.moving import online_dependents
-from cluster_cli.render import Column, Screen, Table
+from cluster_cli.output import render
+from cluster_cli.output.render import Column, Screen, Table
 from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
 STEP_TIMEOUT_S: Final = 300

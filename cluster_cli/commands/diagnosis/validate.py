@@ -11,7 +11,6 @@ from typing import Final
 
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
-from cluster_cli import documents, drawings
 from cluster_cli.commands.declaration import argument, option, query
 from cluster_cli.commands.kinds import (
     FILE,
@@ -19,9 +18,11 @@ from cluster_cli.commands.kinds import (
     TIME,
     Word,
 )
-from cluster_cli.drawings import Rows, text
-from cluster_cli.lists import split_list
-from cluster_cli.render import Screen
+from cluster_cli.inputs import documents
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output import drawings
+from cluster_cli.output.drawings import Rows, text
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
 STYLE: Final = Path(__file__).parents[2] / "console" / "pages" / "style.css"
@@ -48,7 +49,7 @@ def validate(session: Session, group: Sequence[str], hosts: str | None, port: st
         return _screen(session, "Validation", session.call(api.insight.validate([*group])), report)
     if group:
         raise UsageError("--hosts validates machines that are not nodes yet, and takes no names of groups.")
-    from cluster_cli.survey import survey
+    from cluster_cli.remote.survey import survey
 
     findings = survey(split_list(hosts), port, None, session.target or "").findings
     return _screen(session, "Validation", findings, report, of_cluster=False)

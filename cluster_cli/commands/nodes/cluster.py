@@ -10,13 +10,13 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
-from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, query
 from cluster_cli.commands.kinds import (
     TEXT,
 )
-from cluster_cli.render import Screen
+from cluster_cli.output import render
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session
 
 NOT_FOUND: Final = 1168

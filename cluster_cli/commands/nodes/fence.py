@@ -17,7 +17,7 @@ from cluster_cli.commands.kinds import (
 )
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.output import tables, terminal
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session
 
 _NAME: Final = argument("device", DEVICE)

@@ -15,7 +15,7 @@ from cluster_cli.commands.kinds import (
     TEXT,
 )
 from cluster_cli.output import tables
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 _NAME: Final = argument("network", NETWORK)

@@ -14,7 +14,7 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.model.errors import ClusterError
 from clussvc.operations import waits
-from cluster_cli import commands, render
+from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import (
@@ -24,8 +24,8 @@ from cluster_cli.commands.kinds import (
     Word,
 )
 from cluster_cli.commands.services import moving
-from cluster_cli.output import tables
-from cluster_cli.render import Screen
+from cluster_cli.output import render, tables
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
 DRAIN_S = 20.0

@@ -20,9 +20,9 @@ from cluster_cli.commands import common
 from cluster_cli.commands.administration import operation
 from cluster_cli.commands.declaration import argument, change, option, query, together
 from cluster_cli.commands.kinds import NODE, SECONDS, Anything, Choice, Number, Word
-from cluster_cli.lists import split_list
+from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import patching
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, UsageError
 
 if TYPE_CHECKING:

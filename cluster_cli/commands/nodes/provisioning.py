@@ -11,13 +11,13 @@ from clussvc.admin.client import certificate_folder
 from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
 from clussvc.diagnostics.validate.findings import FAIL, PASS
 from clussvc.global_update.checks.names import check_name
-from cluster_cli import ssh
 from cluster_cli.commands.administration import access
 from cluster_cli.commands.diagnosis import validate
 from cluster_cli.commands.nodes import node
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
+from cluster_cli.remote import ssh
+from cluster_cli.remote.survey import Survey, survey
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
-from cluster_cli.survey import Survey, survey
 
 UP_WITHIN_S = 120.0
 SUBNETS_WITHIN_S = 30.0

@@ -9,7 +9,6 @@ from clussvc.admin.client import CommandRefused
 from clussvc.model.reports import needs_level
 from clussvc.model.user_input import units
 from clussvc.model.voting.witness_url import is_store_url
-from cluster_cli import render
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import (
@@ -19,8 +18,8 @@ from cluster_cli.commands.kinds import (
     Choice,
     Word,
 )
-from cluster_cli.output import tables
-from cluster_cli.render import Screen
+from cluster_cli.output import render, tables
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError, amount_of
 
 KINDS: Final = {

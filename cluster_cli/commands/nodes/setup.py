@@ -14,8 +14,8 @@ from cluster_cli.commands.kinds import (
     Amount,
     Word,
 )
-from cluster_cli.lists import split_list
-from cluster_cli.render import Screen
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
 TOKEN_VALID_S: Final = 3_600

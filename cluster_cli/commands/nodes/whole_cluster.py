@@ -8,15 +8,16 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.errors import ClusterError
-from cluster_cli import impact, ssh
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import change, flag, option
 from cluster_cli.commands.kinds import (
     TEXT,
 )
 from cluster_cli.commands.nodes import node
-from cluster_cli.lists import split_list
-from cluster_cli.render import Screen
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output import impact
+from cluster_cli.output.render import Screen
+from cluster_cli.remote import ssh
 from cluster_cli.session import STATUS_CANCELLED, CommandFailed, Session, UsageError, WaitState
 
 WAIT_S: Final = 120.0

@@ -8,7 +8,7 @@ from typing import Final
 from clussvc import api
 from clussvc.api.requests import Change
 from cluster_cli.commands.administration import operation
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
 
 WAIT_S: Final = 300.0

@@ -6,7 +6,7 @@ from clussvc import api
 from clussvc.operations.deletion_order import dependents_first, require_no_dependents
 from cluster_cli import commands
 from cluster_cli.commands import common
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 

@@ -10,12 +10,12 @@ from clussvc.api.requests import Start
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.reports import needs_level
 from clussvc.model.security.mask import SECRET_PROPERTIES
-from cluster_cli import commands, render
+from cluster_cli import commands
 from cluster_cli.commands import preview, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query, together
 from cluster_cli.commands.kinds import FILE, GROUP, RESOURCE, Amount, Number
-from cluster_cli.output import tables, terminal
-from cluster_cli.render import Screen
+from cluster_cli.output import render, tables, terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 if TYPE_CHECKING:
@@ -103,7 +103,7 @@ def apply(session: Session, file: str, min_healthy_s: int | None, ready_timeout_
 
     'cluster deploy FILE' is enough; the FILE - is standard input. New groups are created and started.
     """
-    from cluster_cli import documents
+    from cluster_cli.inputs import documents
 
     document = documents.read(file)
     _require_level(session)

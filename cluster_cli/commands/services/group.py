@@ -14,7 +14,7 @@ from cluster_cli.commands.declaration import argument, change, flag, option, que
 from cluster_cli.commands.kinds import GROUP, NODE, TEMPLATE, TEXT
 from cluster_cli.commands.services import moving
 from cluster_cli.output import tables
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
 MOVE_WAIT_S: Final = 20.0

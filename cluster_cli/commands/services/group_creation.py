@@ -12,7 +12,7 @@ from clussvc.model.suggestions import command
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.output import tables
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session
 
 PLACED_WAIT_S: Final = 2.0

@@ -20,7 +20,7 @@ from cluster_cli.commands.kinds import (
     Amount,
 )
 from cluster_cli.commands.services import moving
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError, WaitState
 
 HOLD_S: Final = 3_600

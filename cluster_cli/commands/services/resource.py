@@ -14,7 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.failures import FAILS_ALONE, root_cause
-from cluster_cli import commands, render
+from cluster_cli import commands
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import (
@@ -28,8 +28,8 @@ from cluster_cli.commands.kinds import (
     Word,
 )
 from cluster_cli.commands.secret_values import Values
-from cluster_cli.output import tables
-from cluster_cli.render import Screen
+from cluster_cli.output import render, tables
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError
 
 WAIT_S = 10.0
@@ -297,7 +297,7 @@ def add_file(
     from pathlib import Path
 
     from clussvc.model.user_input.config_files import FILES, SECRET_FILES, file_of
-    from cluster_cli.local_files import read_content
+    from cluster_cli.inputs.local_files import read_content
 
     try:
         content = read_content(None if file == "-" else Path(file))

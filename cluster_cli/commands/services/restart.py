@@ -11,7 +11,7 @@ from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common
 from cluster_cli.commands.services import moving
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session
 
 WAIT_S: Final = 20.0

@@ -10,7 +10,7 @@ from typing import Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
-from cluster_cli import render
+from cluster_cli.output import render
 from cluster_cli.session import STATUS_PENDING, Session, WaitState, WhatIfStop
 
 STATUS_KILLED: Final = 1067

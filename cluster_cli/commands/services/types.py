@@ -11,7 +11,6 @@ from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.aliases import display_name
 from clussvc.model.user_input import units
-from cluster_cli import render
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query
 from cluster_cli.commands.kinds import (
@@ -20,8 +19,8 @@ from cluster_cli.commands.kinds import (
     TYPE,
     Amount,
 )
-from cluster_cli.output import tables, terminal
-from cluster_cli.render import Screen
+from cluster_cli.output import render, tables, terminal
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_RESOURCE_FAILED, Session
 
 _NAME: Final = argument("type", TYPE)

@@ -10,8 +10,8 @@ from clussvc.api.requests import Change, Start
 from clussvc.operations.domain_jobs import Server
 from cluster_cli import commands
 from cluster_cli.commands import common, secret_values
-from cluster_cli.lists import split_list
-from cluster_cli.render import Screen
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 if TYPE_CHECKING:

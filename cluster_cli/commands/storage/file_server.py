@@ -16,7 +16,7 @@ from cluster_cli.commands.kinds import (
     Word,
 )
 from cluster_cli.commands.storage import domain_membership as membership
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
 _SERVER: Final = argument("server", RESOURCE)

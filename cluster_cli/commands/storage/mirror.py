@@ -20,7 +20,7 @@ from cluster_cli.commands.kinds import (
     Word,
 )
 from cluster_cli.commands.storage.mirror_creation import request_of
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState
 
 Mirror = Mapping[str, Any]

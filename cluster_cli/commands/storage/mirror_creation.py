@@ -9,7 +9,7 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.model.resources.mirrors import PHYSICAL_DISK
 from clussvc.operations.mirror_creation import MirrorRequest, changes_for
-from cluster_cli.lists import split_list
+from cluster_cli.inputs.lists import split_list
 from cluster_cli.session import Session, UsageError
 
 

@@ -21,9 +21,9 @@ from clussvc.service.pki.issuer import Issuer
 from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.runtime import SystemClock
 from clussvc.service.workers.audit import BURST_MAX, AuditTrail
+from cluster_cli.cluster_exe.execution import execute
 from cluster_cli.console.main import Console
 from cluster_cli.console.tokens import Grant
-from cluster_cli.execution import execute
 from tests.adapters.admin.conftest import write_certificate_directory
 from tests.waiting import wait_until
 

@@ -9,7 +9,7 @@ from clussvc.resources.types.shares.nfs import access, ganesha_conf
 from clussvc.resources.types.shares.smb_options.lines import share_lines
 from cluster_cli.commands.kinds import Setting
 from tests.cli.configuration import test_restore
-from tests.cli.importing.file_servers.support import of_type, planned
+from tests.cli.importers.file_servers.support import of_type, planned
 
 cluster = test_restore.cluster
 SHARE = "ShareName=a Path=a"

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.server import AdminServer
-from cluster_cli.documents import parse_yaml
+from cluster_cli.inputs.documents import parse_yaml
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import APPLICATION, Cluster, cluster
 

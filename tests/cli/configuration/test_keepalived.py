@@ -6,7 +6,7 @@ from ipaddress import ip_network
 
 import pytest
 
-from cluster_cli.keepalived import is_keepalived, translate
+from cluster_cli.importers.keepalived import is_keepalived, translate
 from cluster_cli.session import CommandFailed
 
 NODES = ("lb1", "lb2", "lb3")

@@ -10,8 +10,8 @@ import yaml
 from clussvc.admin.checks.constraint_changes import level_refusal
 from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.user_input.config_files import files_in
-from cluster_cli import documents
-from cluster_cli.local_files import for_remote_user
+from cluster_cli.inputs import documents
+from cluster_cli.inputs.local_files import for_remote_user
 from cluster_cli.session import CommandFailed
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster

@@ -12,8 +12,8 @@ from clussvc.admin.operations.in_service import ServiceDriver
 from clussvc.admin.server import AdminServer
 from clussvc.global_update.updates import DeleteGroup
 from clussvc.setup.backup import KEYS, Backup, pack_backup
-from cluster_cli import documents
-from cluster_cli.history_time import locate
+from cluster_cli.inputs import documents
+from cluster_cli.inputs.history_time import locate
 from cluster_cli.main import execute
 from tests.cli.fake_access import FakeAccess
 

@@ -29,7 +29,7 @@ from cluster_cli.commands.declaration import all_commands, commands_of
 from cluster_cli.console import confinement
 from cluster_cli.console.api import answer, call_service
 from cluster_cli.console.calls import Call, key_of
-from cluster_cli.render import Screen
+from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import program
 from tests.cli.fake_access import FakeAccess

@@ -3,9 +3,9 @@
 import pytest
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, Role, on_behalf
+from cluster_cli.cluster_exe.syntax import parse
 from cluster_cli.console import tokens
 from cluster_cli.console.main import PAGES
-from cluster_cli.grammar.syntax import parse
 
 ANN = Caller(who="ann", role=Role.OPERATOR, local=True)
 

@@ -88,7 +88,7 @@ def linux_style():
 def cluster_exe():
     by_declaration = [("file-server", "join"), ("file-server", "leave")]
     derived = [command for command in all_commands() if command.path[0] in DERIVED or command.path in by_declaration]
-    return ["cluster_cli.grammar.objects.OBJECTS", *functions_of(derived)]
+    return ["cluster_cli.cluster_exe.objects.OBJECTS", *functions_of(derived)]
 
 
 @pytest.mark.parametrize("entries", [linux_style, cluster_exe])
@@ -104,7 +104,7 @@ def test_no_request_is_missing_from_a_syntax(entries):
 
 @pytest.mark.parametrize("package", ["commands", "postgresql", "output", "http_api", "console"])
 def test_shared_code_knows_no_syntax(package):
-    syntaxes = ("click", "cluster_cli.grammar", "cluster_cli.verbs", "cluster_cli.execution")
+    syntaxes = ("click", "cluster_cli.cluster_exe", "cluster_cli.verbs")
     modules = [module for module in MODULES if is_within(module, f"cluster_cli.{package}")]
 
     assert modules

@@ -298,7 +298,7 @@ def test_both_syntaxes_call_a_command_with_the_same_values(line, run, monkeypatc
     monkeypatch.setattr("cluster_cli.commands.administration.backups.passphrase_in", stop)
     monkeypatch.setattr("cluster_cli.commands.nodes.whole_cluster._start", lambda hosts: "unreachable")
     monkeypatch.setattr("cluster_cli.commands.nodes.provisioning.survey", stop)
-    monkeypatch.setattr("cluster_cli.survey.survey", stop)
+    monkeypatch.setattr("cluster_cli.remote.survey.survey", stop)
     outcomes = []
     for typed in (line, NEED_MORE[line]):
         with contextlib.suppress(Stop):

@@ -9,8 +9,8 @@ import pytest
 
 from clussvc.admin.server import AdminServer
 from cluster_cli import nlb_main
-from cluster_cli.grammar.objects import OBJECTS
-from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE
+from cluster_cli.cluster_exe.objects import OBJECTS
+from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE
 from cluster_cli.main import execute
 from tests.cli.fake_access import FakeAccess, marker
 
@@ -53,7 +53,7 @@ def test_every_modifier_declares_its_actions(spec):
     known = {spec.default, *(option.name for option in spec.options)}
     for option in spec.options:
         if option.modifier and not option.windows_only and option.actions not in (ANY_ACTION, ANY_CHANGE):
-            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/grammar/objects/'
+            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/cluster_exe/objects/'
             assert {
                 *option.actions,
                 *option.harmless_with,

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.commands.services.running import STATUS_KILLED
-from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import REPOSITORY, Lab, environment
 from tests.cluster.consistent import ConsistentCluster

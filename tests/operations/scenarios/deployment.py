@@ -6,7 +6,7 @@ from clussvc import api
 from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import ReportStates, ResourceFailure
 from clussvc.model.states import ResourceState
-from clussvc.resources.farm_state import farms
+from clussvc.nlb.farm_state import farms
 from tests.cli.fake_access import FakeAccess
 from tests.operations.harness import Scenario, cancel, lose_coordinator
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from cluster_cli.grammar.objects.cluster import _addresses
-from cluster_cli.grammar.syntax import parse
+from cluster_cli.cluster_exe.objects.cluster import _addresses
+from cluster_cli.cluster_exe.syntax import parse
 
 
 @pytest.mark.parametrize(

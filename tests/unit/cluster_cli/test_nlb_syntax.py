@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.nlb.config.port_rule import RuleScope
-from cluster_cli.grammar.syntax import SyntaxProblem
+from cluster_cli.cluster_exe.syntax import SyntaxProblem
 from cluster_cli.nlb.syntax import COMMANDS, HostScope, parse, usage
 
 

@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc import codec
+from clussvc.compat.level0_types import LEVEL0_TYPES, check_level0
 from clussvc.model.resources.resource_type import (
     ExclusiveClaim,
     PropertyInfo,
@@ -23,7 +24,6 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     stands_for,
 )
-from clussvc.resources.level0_types import LEVEL0_TYPES, check_level0
 from clussvc.resources.type_info import ResourceTypeInfo, check_private
 from clussvc.resources.types import catalogue
 from clussvc.resources.types.base import ResourceType

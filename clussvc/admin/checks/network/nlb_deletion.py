@@ -6,7 +6,7 @@ from clussvc.admin.handlers.base import Refused
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
-from clussvc.resources.load_balancing import rules_following
+from clussvc.nlb.balancers import rules_following
 
 
 def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool) -> list[Resource]:

@@ -8,7 +8,7 @@ from clussvc.global_update.updates import Batch, DeleteResource, Rename, SetReso
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
-from clussvc.resources.load_balancing import rules_after_rename, rules_following
+from clussvc.nlb.balancers import rules_after_rename, rules_following
 
 
 def rename_update(config: Config, resource: Resource, name: str) -> Update:

@@ -16,8 +16,8 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.nlb.balancers import unready_reason
 from clussvc.nlb.config.properties import TYPE_NAME
-from clussvc.resources.load_balancing import unready_reason
 from tests.unit.groups.owner.test_sequencer import SQL, Bench
 from tests.unit.groups.planning.test_drain import made
 from tests.unit.groups.samples import N1, N2, N3, cluster, group, resource

@@ -1,0 +1,1 @@
+"""The cluster.exe syntax of ``cluster``: option tables, parser, help and execution."""

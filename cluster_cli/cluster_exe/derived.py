@@ -1,0 +1,97 @@
+"""The cluster.exe form of commands that cluster.exe never had, derived from their declarations.
+
+``cluster postgresql reinit SQL NODE2 --force`` becomes ``cluster postgresql SQL NODE2 /reinit /yes``. Names lose their
+hyphens. An option that has the name of an action gets the prefix ``with``.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterator
+from typing import Any
+
+from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT, WHAT_IF
+from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE, Invocation, ObjectSpec, OptionSpec, action, modifier
+from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands.common import converted
+from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output.render import Screen
+from cluster_cli.session import Session, UsageError
+
+_YES = modifier("yes", "", "Make the change even if it is risky.").of(*ANY_CHANGE, harmless=True)
+
+
+def object_of(word: str) -> ObjectSpec:
+    """Return the grammar of a subject. Its first command is the default action."""
+    actions, modifiers = [], dict[str, OptionSpec]()
+    for path, command in commands_of(word).items():
+        names = " ".join(parameter.name.upper() for parameter in command.parameters if not parameter.flags)
+        help_ = command.help.partition("\n")[0] + (f" Names: {names}." if names else "")
+        run = functools.partial(_run, path)
+        actions.append(action(_plain(path[-1]), "", help_, read_only=command.effect == "query", run=run))
+        for name, parameter, _ in _options(command):
+            declared = modifier(name, f":{parameter.kind.name.upper()}" if parameter.kind else "", parameter.help)
+            modifiers[name] = modifiers.get(name, declared).of(*modifiers.get(name, declared).actions, actions[-1].name)
+    waiting = [WAIT.of(*ANY_ACTION)]
+    if any(declared.name == WAIT.name for declared in actions):
+        actions, waiting = [*map(_with_seconds, actions)], []
+    options = (*actions, *modifiers.values(), *waiting, _YES, REASON, WHAT_IF, HELP)
+    return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, SUBJECTS[word].help)
+
+
+def _with_seconds(declared: OptionSpec) -> OptionSpec:
+    """Let an action named ``wait`` take the argument of the modifier that it hides."""
+    if declared.name != WAIT.name:
+        return declared
+    return declared.of(WAIT.name, argument=WAIT.argument, argument_help=WAIT.argument_help)
+
+
+def _plain(spelling: str) -> str:
+    return spelling.replace("-", "")
+
+
+def _options(command: Command) -> Iterator[tuple[str, Parameter, bool]]:
+    """Yield the name of each option, its parameter, and for a flag the value that it stands for."""
+    actions = {_plain(path[-1]) for path in commands_of(command.path[0])}
+    for parameter in command.parameters:
+        if parameter.flags and parameter.name != IGNORED:
+            for position, name in enumerate(map(_plain, parameter.flags[0].split("/"))):
+                yield f"with{name}" if name in actions else name, parameter, position == 0
+
+
+def _run(path: tuple[str, ...], session: Session, line: Invocation) -> Screen:
+    if session.whatif and commands_of(path[0])[path].effect == "local":
+        raise UsageError(f"/{line.action.name} does not support /whatif; nothing was done.")
+    session.force = session.confirmed
+    session.on_risk = "proceed" if session.force else "refuse"
+    return call(path, session, line)
+
+
+def call(path: tuple[str, ...], session: Session, line: Invocation) -> Screen:
+    """Run a command with the names and the options of a line."""
+    command, names = commands_of(path[0])[path], [*line.args]
+    values: dict[str, Any] = {}
+    for parameter in (parameter for parameter in command.parameters if not parameter.flags):
+        count = len(names) if parameter.many else 1
+        if names[:count]:
+            values[parameter.name] = _converted(parameter.name.upper(), parameter, names[:count])
+        del names[:count]
+    if names:
+        raise UsageError(f"Unexpected argument {names[0]!r}; quote names that contain spaces.")
+    for name, parameter, meaning in _options(command):
+        if line.has(name):
+            text = line.argument(name) or ""
+            texts = [*split_list(text)] if parameter.many else [text]
+            values[parameter.name] = _converted(f"/{name}", parameter, texts) if parameter.kind else meaning
+    for parameter in command.parameters:
+        if parameter.required and parameter.name not in values:
+            wanted = f"/{_plain(parameter.flags[0])}" if parameter.flags else f"{parameter.name.upper()} before it"
+            raise UsageError(f"/{line.action.name} needs {wanted}.")
+    return command.call(session, values)
+
+
+def _converted(name: str, parameter: Parameter, texts: list[str]) -> Any:
+    assert parameter.kind is not None
+    values = tuple(converted(name, parameter.kind, text) for text in texts)
+    return values if parameter.many else values[0]

@@ -1,0 +1,281 @@
+"""Runs one cluster.exe line: parses it (:mod:`cluster_cli.cluster_exe.syntax`) and calls the function of
+:mod:`cluster_cli.commands` that its action names.
+
+The exit code is the low eight bits of the Win32 status that cluster.exe would return, or 1 if those are zero for a
+failure. 0 is success, and 229 (status 997) means that the operation continues after the wait ended. The full status is
+in the message and in ``--output json``.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from clussvc.admin.client import CommandRefused, certificate_folder, connect
+from clussvc.model import messages
+from clussvc.model.errors import ClusterError
+from clussvc.model.reports import Report
+from cluster_cli import commands, streams
+from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
+from cluster_cli.cluster_exe.properties import with_files_read
+from cluster_cli.cluster_exe.spec import Invocation
+from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
+from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
+from cluster_cli.commands import DERIVED
+from cluster_cli.commands.services import running
+from cluster_cli.inputs.lists import split_list
+from cluster_cli.output import render
+from cluster_cli.session import CommandFailed, Session, report_of_error, wait_limit
+
+BAD_SYNTAX = 87
+
+_WITHOUT_WHAT_IF: Final = {
+    ("cluster", "create"),
+    ("cluster", "join"),
+    ("cluster", "addnodes"),
+    ("cluster", "console"),
+    ("cluster", "endsession"),
+    ("cluster", "backup"),
+    ("cluster", "recover"),
+    ("cluster", "startup"),
+    ("cluster", "testnotification"),
+    ("node", "start"),
+    ("node", "forcecleanup"),
+    ("resourcetype", "check"),
+}
+"""Actions that /whatif cannot preview, because they act on this machine or issue credentials."""
+
+_SINGLE_CLUSTER_OPTIONS: Final = (
+    "ipaddress",
+    "nodes",
+    "recover",
+    "backup",
+    "export",
+    "report",
+    "support",
+    "generate",
+    "folder",
+    "follow",
+)
+"""Options that need a single cluster: a second would overwrite the first one's output, or never get its turn."""
+
+
+def execute(
+    args: tuple[str, ...],
+    *,
+    json: bool,
+    socket_path: str | None = None,
+    yaml: bool = False,
+    on_failure: Callable[[Report], int | None] | None = None,
+) -> int:
+    """Run one command, print its output, and return the exit code. ``json`` prints data; ``yaml`` formats it as YAML.
+
+    ``on_failure`` may report a failure in its own way, and then returns the exit code.
+    """
+    late_warnings: Sequence[str] = ()
+
+    def show(found: render.Screen | Report) -> int:
+        code = on_failure(found) if on_failure and isinstance(found, Report) else None
+        if code is not None:
+            return code
+        for warning in late_warnings:
+            streams.print_error(f"Warning: {warning}")
+        return _show(found, as_yaml if yaml else render.as_json if json else None)
+
+    try:
+        invocation = _parsed(args, socket_path)
+    except SyntaxProblem as problem:
+        from clussvc.model.security.secrets import masked_text
+
+        where = "" if problem.object == "cluster" else f" {problem.object}"
+        hint = f"'cluster{where} /?' shows the syntax."
+        return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
+    # ``on_failure`` may run the line as another command, to which the warnings do not apply.
+    late_warnings = invocation.warnings if on_failure else ()
+    for warning in () if on_failure else invocation.warnings:
+        streams.print_error(f"Warning: {warning}")
+    sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
+    try:
+        if invocation.wants_help:
+            only = [each.name for each in invocation.options]
+            general = invocation.object == "cluster" and not only
+            streams.print_progress(
+                usage(None) if not args else _general_usage() if general else usage(invocation.spec, only)
+            )
+            return 0
+        invocation = with_secrets(invocation)
+        return show(_run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions))
+    except CommandFailed as failed:
+        return show(failed.report)
+    except BrokenPipeError:
+        # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
+        sys.stdout = None
+        return 0
+    except KeyboardInterrupt:
+        return 130
+    finally:
+        for session in sessions:
+            for note in session.notes:
+                text = messages.render(note, messages.Syntax.CLUSTER_EXE)
+                streams.print_error(f"Note on {session.target}: {text}" if sessions[1:] else f"Note: {text}")
+            session.close()
+
+
+def _parsed(args: tuple[str, ...], socket_path: str | None) -> Invocation:
+    """Parse a line. The word of a derived object is the name of a cluster only if that cluster exists."""
+    derived = any(word.casefold() in DERIVED for word in args[:2])
+    try:
+        invocation = parse(args)
+    except SyntaxProblem:
+        if not derived:
+            raise
+        return parse(args, derived=True)
+    is_keyword = (
+        args[1:] and args[0].casefold() in DERIVED and not invocation.has("ipaddress") and not invocation.has("nodes")
+    )
+    return parse(args, derived=True) if is_keyword and not is_cluster(args[0], socket_path) else invocation
+
+
+def is_cluster(name: str, socket_path: str | None) -> bool:
+    """Return whether this account knows a cluster with that name."""
+    try:
+        connect(name, socket_path=socket_path, plain=True).close()
+    except (ClusterError, CommandRefused) as problem:
+        return not isinstance(problem, ClusterError) or problem.code != "unknown-cluster"
+    return True
+
+
+def with_secrets(invocation: Invocation) -> Invocation:
+    """Read the files of /secretfile. That happens once, even if the line names several clusters."""
+    if not invocation.has("secret") and not invocation.has("secretfile"):
+        return invocation
+    return with_files_read(invocation)
+
+
+def _clusters(invocation: Invocation) -> Sequence[str | None]:
+    """Return the target clusters.
+
+    A name with commas is a list of clusters if one of its parts has a certificate directory and the whole name has
+    none.
+    """
+    whole = invocation.cluster or ""
+    parts = list(dict.fromkeys(filter(None, split_list(whole))))
+    if (
+        parts[1:]
+        and not certificate_folder(whole).is_dir()
+        and any(certificate_folder(each).is_dir() for each in parts)
+    ):
+        return parts
+    return [invocation.cluster]
+
+
+def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report:
+    session.reason = invocation.argument("reason") or ""
+    session.whatif = invocation.has("whatif")
+    try:
+        left = without_windows_options(invocation, session.note)
+        left = left and without_windows_values(left, session.note, session.call)
+        return run_command(left, session) if left else render.Screen(text="", data={"changed": False})
+    except (CommandRefused, CommandFailed) as refused:
+        report = refused.report
+    except ClusterError as error:
+        report = report_of_error(error)
+    if session.request and report.code in ("outcome-unknown", "connection-lost"):
+        return with_outcome_advice(report, session.request)
+    if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_KEYWORDS)):
+        return replace(report, message=f"{report.message}\nOr {near}")
+    return report
+
+
+def with_outcome_advice(report: Report, request: str) -> Report:
+    """Add the command that looks up a change whose answer was lost."""
+    template, command = (
+        "{problem}\nCheck the outcome on any node with: {command}",
+        messages.Suggestion("outcome", request),
+    )
+    return replace(report, message=messages.Message(template, problem=report.message, command=command, request=request))
+
+
+def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
+    """Run the command on each cluster in turn, even after a failure. The status is that of the first failure."""
+    if invocation.object == "monitor" or any(map(invocation.has, _SINGLE_CLUSTER_OPTIONS)):
+        return Report(code="bad-syntax", status=BAD_SYNTAX, message="Run this command on one cluster at a time.")
+    data, status = {}, 0
+    for session in sessions:
+        if not session.json:
+            session.print_progress(f"=== {session.target} ===")
+        found = _outcome(replace(invocation, cluster=session.target), session)
+        if not session.json:
+            _show(found, None)
+        data[session.target], status = outcome_data(found), status or found.status
+    return render.Screen(text="", data=data, status=status)
+
+
+def run_command(invocation: Invocation, session: Session) -> render.Screen:
+    """Run a parsed command, or with /whatif show what it would do."""
+    if session.whatif and (invocation.object, invocation.action.name) in _WITHOUT_WHAT_IF:
+        message = f"/{invocation.action.name} does not support /whatif; nothing was done."
+        raise CommandFailed(BAD_SYNTAX, message, "cannot-suppose")
+    session.confirmed, session.force = invocation.has("yes"), invocation.has("force")
+    session.waits = invocation.has("wait") and _may_wait(invocation)
+    session.timeout_s = wait_limit(invocation.argument("wait"), given=session.waits, default_s=None)
+    if invocation.redundant:
+        from cluster_cli.cluster_exe import redundant_options
+
+        redundant_options.check(invocation, session)
+    if invocation.object == "resource" and invocation.name and not invocation.has("create"):
+        group, type_ = invocation.argument("group"), invocation.argument("type")
+        if group or type_:
+            commands.resource.selected(session, invocation.name, group, type_, invocation.argument("node"))
+    declared = invocation.spec.option(invocation.action.name)
+    run = (declared and declared.run) or invocation.spec.run
+    assert run is not None, invocation.action.name
+    return running.run(session, lambda: run(session, invocation))
+
+
+def _may_wait(invocation: Invocation) -> bool:
+    """Return whether /wait belongs to the action. Otherwise it is ignored, with a warning."""
+    wait = invocation.spec.option("wait")
+    return wait is not None and not {"*", invocation.action.name, "drain" * invocation.has("drain")}.isdisjoint(
+        wait.actions
+    )
+
+
+def exit_code(status: int) -> int:
+    """Convert a Win32 status to an eight-bit exit code, which is never 0 for a failure."""
+    return status & 0xFF or (1 if status else 0)
+
+
+def _general_usage() -> str:
+    return usage(None) + "\n\n" + usage(OBJECT_KEYWORDS["cluster"])
+
+
+def _show(found: render.Screen | Report, formatter: Callable[[object], str] | None) -> int:
+    if formatter:
+        print(formatter(outcome_data(found)), flush=True)
+    elif isinstance(found, Report):
+        streams.print_error(render.failure(found.status, messages.render(found, messages.Syntax.CLUSTER_EXE)))
+    elif found.text or found.failure:  # A successful change may print nothing.
+        failure = found.failure and render.failure(found.status, found.failure)
+        print(render.printable("\n\n".join(filter(None, (found.text, failure)))), flush=True)
+    return exit_code(found.status)
+
+
+def outcome_data(found: render.Screen | Report) -> object:
+    """Return what ``--output json`` prints for a result or a failure."""
+    if not isinstance(found, Report):
+        return found.data
+    error = {"code": found.code, "status": found.status, "message": found.message, "severity": found.severity.value}
+    return {"error": {**error, "force_code": found.force_code, "fields": found.fields}}
+
+
+def as_yaml(data: object) -> str:
+    """Format data as YAML."""
+    import json
+
+    import yaml
+
+    # Without allow_unicode the output contains no terminal control characters.
+    return yaml.safe_dump(json.loads(json.dumps(data)), sort_keys=False, width=120).rstrip("\n")

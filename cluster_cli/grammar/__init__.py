@@ -1,1 +1,0 @@
-"""The command-line grammar of ``cluster``: option tables, parser and help."""

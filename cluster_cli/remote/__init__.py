@@ -1,0 +1,1 @@
+"""Work over ssh on machines that are not nodes yet, or whose service does not run."""
