@@ -28,7 +28,7 @@ LAYERS = {
         "nlb.host.control_socket", "resources.monitor", "resources.sdk", "resources.types", "servers",
         "plugin",
     ),
-    SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service"),
+    SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing"),
 }  # fmt: skip
 """The components of ``clussvc`` in each layer. A module belongs to the component with the longest matching name.
 ``cluster_cli`` is layer 3."""
@@ -57,6 +57,7 @@ MAY_IMPORT = {
     "resources.sdk": {"resources.types"},  # The base class has a public import path there.
     # Service.
     "balancer": {"nlb.host"},
+    "plugin.testing": {"service"},
     "setup": {"consensus"},  # A forced start reads and creates replicated logs.
     "service": {"consensus", "nlb.host", "balancer", "setup"},
 }
