@@ -33,6 +33,16 @@ LAYERS = {
 """The components of ``clussvc`` in each layer. A module belongs to the component with the longest matching name.
 ``cluster_cli`` is layer 3."""
 
+PARTS_OF_A_TYPE = {
+    "manifest": (CORE, "api"),
+    "requests": (CORE, "api"),
+    "operations": (CORE, "operations"),
+    "handler": (ADAPTER, "admin"),
+    "commands": (INTERFACE, "cluster_cli"),
+}
+"""The parts of a package in ``clussvc.resources.types`` that follow the rules of another component. So its operations
+are pure, and nothing in the service imports its commands."""
+
 SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native"}
 """Every adapter may import these."""
 
@@ -145,12 +155,20 @@ def is_within(module: str, *packages: str) -> bool:
     return any(f"{module}.".startswith(f"{package}.") for package in packages)
 
 
+def part_of(module: str) -> str:
+    """Return the name below the package of a resource type, such as ``commands``; empty for other modules."""
+    names = module.split(".")
+    return names[4] if is_within(module, "clussvc.resources.types") and len(names) > 4 else ""
+
+
 def component(module: str) -> tuple[int, str]:
     """Return the layer and the component of a module."""
     if is_within(module, "cluster_cli"):
         return INTERFACE, "cluster_cli"
     if module == "clussvc":
         return CORE, "model"
+    if part_of(module) in PARTS_OF_A_TYPE:
+        return PARTS_OF_A_TYPE[part_of(module)]
     matches = [name for name in COMPONENTS if is_within(module, name)]
     assert matches, f"{module} is in no layer: add its package to LAYERS, or do not import it from the product"
     return COMPONENTS[max(matches, key=len)]
@@ -162,6 +180,8 @@ def is_allowed(module: str, imported: str) -> bool:
         return layer != CORE or imported in PURE_STANDARD_LIBRARY
     other_layer, other = component(imported)
     if layer == INTERFACE and other_layer != INTERFACE:
+        if part_of(imported) in ("requests", "operations"):
+            return True
         further = [each for user, names in WORKS_WITHOUT_A_SERVICE.items() if is_within(module, user) for each in names]
         return imported == "clussvc" or is_within(imported, *INTERFACES_MAY_IMPORT, *further)
     if other_layer != layer:
@@ -189,6 +209,10 @@ def test_imports_respect_the_layers():
         ("clussvc.comms.wire", "clussvc.configdb.store"),
         ("clussvc.service.main", "cluster_cli.lab.demo"),
         ("cluster_cli.session", "clussvc.service.main"),
+        ("clussvc.resources.types.postgresql.operations.restore", "subprocess"),
+        ("clussvc.resources.types.postgresql.operations.restore", "clussvc.resources.types.postgresql.replica"),
+        ("clussvc.resources.types.postgresql.replica", "cluster_cli.session"),
+        ("clussvc.service.daemon", "clussvc.resources.types.postgresql.commands.restore"),
     ],
 )
 def test_the_rules_refuse_a_wrong_import(module, imported):

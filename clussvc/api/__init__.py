@@ -21,18 +21,15 @@ if TYPE_CHECKING:
     from clussvc.api import deployment as deployment
     from clussvc.api import event_stream as event_stream
     from clussvc.api import fence as fence
-    from clussvc.api import file_server as file_server
     from clussvc.api import group as group
     from clussvc.api import http_api as http_api
     from clussvc.api import insight as insight
-    from clussvc.api import mirror as mirror
     from clussvc.api import net_interface as net_interface
     from clussvc.api import network as network
     from clussvc.api import nlb as nlb
     from clussvc.api import node as node
     from clussvc.api import operation as operation
     from clussvc.api import patch as patch
-    from clussvc.api import postgresql as postgresql
     from clussvc.api import resource as resource
     from clussvc.api import resource_type as resource_type
     from clussvc.api import token as token
@@ -40,7 +37,7 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
-        if name not in MODULES.values():
+        if f".{name}" not in MODULES.values():
             raise AttributeError(name)
         return importlib.import_module(f"{__name__}.{name}")
 
@@ -49,12 +46,12 @@ def find(object_: str, method: str) -> Declaration | None:
     """Return the declaration with these names."""
     if object_ not in MODULES:
         return None
-    importlib.import_module(f"{__name__}.{MODULES[object_]}")
+    importlib.import_module(MODULES[object_], __name__)
     return DECLARED[object_].get(method)
 
 
 def declarations() -> list[Declaration]:
     """Return all declarations, in the order of the reference."""
     for module in MODULES.values():
-        importlib.import_module(f"{__name__}.{module}")
+        importlib.import_module(module, __name__)
     return [declaration for object_ in MODULES for declaration in DECLARED[object_].values()]

@@ -20,27 +20,27 @@ R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 
 MODULES: Final = {
-    "Cluster": "cluster",
-    "Node": "node",
-    "Group": "group",
-    "Resource": "resource",
-    "ResourceType": "resource_type",
-    "Fence": "fence",
-    "Network": "network",
-    "NetInterface": "net_interface",
-    "Configuration": "configuration",
-    "EventStream": "event_stream",
-    "Insight": "insight",
-    "Upkeep": "upkeep",
-    "HttpApi": "http_api",
-    "Token": "token",
-    "Nlb": "nlb",
-    "PostgreSQL": "postgresql",
-    "Mirror": "mirror",
-    "FileServer": "file_server",
-    "Deployment": "deployment",
-    "Operation": "operation",
-    "Patch": "patch",
+    "Cluster": ".cluster",
+    "Node": ".node",
+    "Group": ".group",
+    "Resource": ".resource",
+    "ResourceType": ".resource_type",
+    "Fence": ".fence",
+    "Network": ".network",
+    "NetInterface": ".net_interface",
+    "Configuration": ".configuration",
+    "EventStream": ".event_stream",
+    "Insight": ".insight",
+    "Upkeep": ".upkeep",
+    "HttpApi": ".http_api",
+    "Token": ".token",
+    "Nlb": ".nlb",
+    "PostgreSQL": "clussvc.resources.types.postgresql.requests",
+    "Mirror": "clussvc.resources.types.mirror.requests",
+    "FileServer": "clussvc.resources.types.shares.requests",
+    "Deployment": ".deployment",
+    "Operation": ".operation",
+    "Patch": ".patch",
 }
 """The module of each object."""
 
@@ -181,8 +181,9 @@ class StartType(Declaration, Generic[P]):
         transient: tuple[str, ...] = (),
     ) -> None:
         super().__init__(object_, function, role)
-        self.module = module
-        """The module of :mod:`clussvc.operations.kinds` that has the plan and the steps."""
+        package = function.__module__.rpartition(".")[0] if module.startswith(".") else "clussvc.operations.kinds."
+        self.module = package + module
+        """The module of the plan and the steps. A name with a leading dot is relative to the declaring package."""
         self.secret = secret + transient
         """The arguments that are or may contain secrets."""
         self.transient = transient
@@ -202,7 +203,7 @@ DECLARED: Final[dict[str, dict[str, Declaration]]] = {}
 
 def declaration_of(request: Query[Any] | Change | Start) -> Declaration:
     """Return the declaration of a request."""
-    importlib.import_module(f"{__package__}.{MODULES[request.object]}")
+    importlib.import_module(MODULES[request.object], __package__)
     return DECLARED[request.object][request.method]
 
 

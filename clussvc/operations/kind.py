@@ -99,5 +99,5 @@ def find_kind(name: str) -> Kind | None:
 
 def kind_of(declared: StartType[Any]) -> Kind:
     """Return the kind that a declared request starts, and import its module."""
-    kinds: Sequence[Kind] = importlib.import_module(f"{__package__}.kinds.{declared.module}").KINDS
+    kinds: Sequence[Kind] = importlib.import_module(declared.module).KINDS
     return next(kind for kind in kinds if kind.declared is declared)

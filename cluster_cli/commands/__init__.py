@@ -55,9 +55,15 @@ SECTIONS: Final = {
         "rename": Subject("nodes.cluster", "Rename the cluster."),
     },
     "Databases and storage": {
-        "postgresql": Subject("storage.postgresql", "Back up, restore and upgrade replicated PostgreSQL."),
-        "mirror": Subject("storage.mirror", "Mirror a local disk between two nodes (DRBD)."),
-        "file-server": Subject("storage.file_server", "Join file servers to Active Directory."),
+        "postgresql": Subject(
+            "clussvc.resources.types.postgresql.commands.subject", "Back up, restore and upgrade replicated PostgreSQL."
+        ),
+        "mirror": Subject(
+            "clussvc.resources.types.mirror.commands.mirror", "Mirror a local disk between two nodes (DRBD)."
+        ),
+        "file-server": Subject(
+            "clussvc.resources.types.shares.commands.file_server", "Join file servers to Active Directory."
+        ),
     },
     "Maintenance": {
         "maintenance": Subject("services.maintenance", "Suspend automatic restarts and failovers."),
@@ -93,6 +99,8 @@ DERIVED: Final = ("deploy", "postgresql", "operation", "api", "token", "patch")
 """The subjects whose cluster.exe form is derived from their declarations."""
 
 if TYPE_CHECKING:
+    from clussvc.resources.types.mirror.commands import mirror as mirror
+    from clussvc.resources.types.shares.commands import file_server as file_server
     from cluster_cli.commands import common as common
     from cluster_cli.commands import properties as properties
     from cluster_cli.commands import secret_values as secret_values
@@ -121,8 +129,6 @@ if TYPE_CHECKING:
     from cluster_cli.commands.services import resource as resource
     from cluster_cli.commands.services import restart as restart
     from cluster_cli.commands.services import types as types
-    from cluster_cli.commands.storage import file_server as file_server
-    from cluster_cli.commands.storage import mirror as mirror
 else:
     _PATHS = (
         *(subject.module for subject in SUBJECTS.values()),
@@ -137,4 +143,4 @@ else:
         if name.startswith("__"):
             raise AttributeError(name)
         path = next((path for path in _PATHS if path.endswith(f".{name}")), name)
-        return importlib.import_module(f"{__name__}.{path}")
+        return importlib.import_module(path if path.startswith("clussvc.") else f"{__name__}.{path}")

@@ -133,7 +133,8 @@ def commands_of(word: str) -> dict[tuple[str, ...], Command]:
     """Return the commands with that first word, in the order of their declaration."""
     if word not in SUBJECTS:
         return {}
-    importlib.import_module(f"cluster_cli.commands.{SUBJECTS[word].module}")
+    module = SUBJECTS[word].module
+    importlib.import_module(module if module.startswith("clussvc.") else f"cluster_cli.commands.{module}")
     return {path: command for path, command in _DECLARED.items() if path[0] == word}
 
 

@@ -8,11 +8,11 @@ import collections
 import json
 from dataclasses import dataclass, field, replace
 
-from clussvc import api
 from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.states import ResourceState
-from clussvc.operations.kinds.postgresql.database import set_private
-from cluster_cli.postgresql.procedure import creation
+from clussvc.resources.types.postgresql import requests as postgresql_requests
+from clussvc.resources.types.postgresql.commands.procedure import creation
+from clussvc.resources.types.postgresql.operations.database import set_private
 from tests.operations.harness import Scenario, cancel, lose_coordinator, prepared_access
 
 NODES = ("NODE1", "NODE2", "NODE3")
@@ -94,7 +94,7 @@ class DatabaseScenario(Scenario):
         return self.access.config().resource_named(f"{group} Replica").private.get(name)
 
     def parts(self, group="SQL"):
-        return self.send(api.postgresql.describe(group))
+        return self.send(postgresql_requests.describe(group))
 
     def primary(self, group="SQL"):
         return next((node["name"] for node in self.parts(group)["nodes"] if node["role"] == "primary"), None)

@@ -8,9 +8,9 @@ from clussvc import api
 from clussvc.admin.many import _batch_refusal
 from clussvc.api.support.arguments import assigned
 from clussvc.operations.cluster import Failed
-from clussvc.operations.domain_properties import uses_keytab_of
 from clussvc.operations.kinds import adoption as adoption_kind
-from clussvc.operations.kinds.domain_membership import _check_changes
+from clussvc.resources.types.shares.operations.membership import _check_changes
+from clussvc.resources.types.shares.operations.properties import uses_keytab_of
 from clussvc.service.queries import held_passwords
 from tests.operations.scenarios import adoption, configuration, deletion, domain_membership
 

@@ -10,11 +10,12 @@ from clussvc.admin.server import AdminServer
 from clussvc.global_update.result import with_resources
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.operations.cluster import Failed, Interrupted
+from clussvc.resources.types.postgresql import requests as postgresql_requests
 from tests.operations.fake_databases import Data, DatabaseScenario, JobFailed, create_with_reader, new_groups
 from tests.operations.harness import ObservedDriver, run_command
 from tests.operations.scenarios.postgresql import Promotion, RollbackOfUpgrade
 
-RESTORE = api.postgresql.restore("SQL", name="point", node="NODE2")
+RESTORE = postgresql_requests.restore("SQL", name="point", node="NODE2")
 
 
 @pytest.fixture
@@ -52,9 +53,9 @@ def run_until(world, start, job):
     "second",
     [
         RESTORE,
-        api.postgresql.undo_restore("SQL Replicas"),
-        api.postgresql.upgrade("SQL", 18),
-        api.postgresql.reinit("SQL", "NODE3"),
+        postgresql_requests.undo_restore("SQL Replicas"),
+        postgresql_requests.upgrade("SQL", 18),
+        postgresql_requests.reinit("SQL", "NODE3"),
         api.group.rolling_restart("SQL Replicas"),
     ],
 )
@@ -68,12 +69,12 @@ def test_a_second_operation_is_refused_with_the_name_of_the_first(world, second)
 def test_an_undo_belongs_to_the_last_restore(world):
     first = world.run(RESTORE)["result"]["kept"]
     second = world.run(RESTORE)["result"]["kept"]
-    assert world.run(api.postgresql.undo_restore("SQL"))["result"]["label"] == second
+    assert world.run(postgresql_requests.undo_restore("SQL"))["result"]["label"] == second
 
     with pytest.raises(Failed, match=f"no usable data that a restore has kept as {second}"):
-        world.send(api.postgresql.undo_restore("SQL"))
+        world.send(postgresql_requests.undo_restore("SQL"))
 
-    world.run(api.postgresql.undo_restore("SQL", first))
+    world.run(postgresql_requests.undo_restore("SQL", first))
     world.assert_serves("old")
 
 
@@ -109,7 +110,9 @@ def test_the_database_returns_without_the_node_that_was_to_become_the_primary(wo
     assert world.disks["SQL"][world.primary()].data == Data("old")
 
 
-@pytest.mark.parametrize(("start", "content"), [(RESTORE, "restored"), (api.postgresql.undo_restore("SQL"), "old")])
+@pytest.mark.parametrize(
+    ("start", "content"), [(RESTORE, "restored"), (postgresql_requests.undo_restore("SQL"), "old")]
+)
 def test_a_late_failure_is_a_problem_until_a_new_operation_ends_it(world, start, content):
     fail(world, "restore.set_aside")
     assert world.run(RESTORE)["status"] == "failed"
@@ -126,14 +129,14 @@ def test_a_late_failure_is_a_problem_until_a_new_operation_ends_it(world, start,
 def test_a_failure_of_pg_upgrade_brings_the_old_version_back(world):
     fail(world, "upgrade.convert", "upgrade-failed")
 
-    assert world.run(api.postgresql.upgrade("SQL", 18))["error"]["code"] == "upgrade-failed"
+    assert world.run(postgresql_requests.upgrade("SQL", 18))["error"]["code"] == "upgrade-failed"
     world.assert_serves("old", "15")
 
 
 def test_a_replica_that_does_not_leave_the_synchronous_set_is_started_with_its_data(world):
     world._replicate = lambda: None
 
-    assert "still needed" in world.run(api.postgresql.reinit("SQL", "NODE3"))["error"]["message"]
+    assert "still needed" in world.run(postgresql_requests.reinit("SQL", "NODE3"))["error"]["message"]
     world.assert_serves("old")
     assert not world.value("Discard")
 
@@ -143,14 +146,14 @@ def test_a_promotion_without_force_must_see_the_source_shut_down(waits, status):
     world = Promotion()
     world.is_quiet = not waits
 
-    assert world.run(api.postgresql.promote("DR", waits))["status"] == status
+    assert world.run(postgresql_requests.promote("DR", waits))["status"] == status
     assert bool(world.value("Standby", "DR")) != waits
 
 
 def test_the_error_of_a_job_has_no_secret(world):
     fail(world, "backup.create_stanza", message="the key correct-horse is wrong")
 
-    row = world.run(api.postgresql.setup_backups("SQL", secrets=["repo1-cipher-pass=correct-horse"]))
+    row = world.run(postgresql_requests.setup_backups("SQL", secrets=["repo1-cipher-pass=correct-horse"]))
 
     assert "the key" in row["error"]["message"] and "correct-horse" not in str(row)
 
@@ -158,17 +161,17 @@ def test_the_error_of_a_job_has_no_secret(world):
 @pytest.mark.parametrize(
     "start",
     [
-        api.postgresql.restore("SQL"),
-        api.postgresql.restore("SQL", time="noon"),
-        api.postgresql.restore("SQL", xid=-1),
-        api.postgresql.restore("SQL", latest=True, repository="/r", options=["colour"]),
-        api.postgresql.restore("SQL", latest=True, into="COPY"),
-        api.postgresql.restore("SQL", latest=True, into="COPY", creation=new_groups("OTHER")),
-        api.postgresql.setup_backups("SQL", keep=0),
-        api.postgresql.upgrade("SQL", -18),
-        api.postgresql.adopt("NEW", "main", "192.0.2.60/24", new_groups("NEW")),
-        api.postgresql.follow("DR", new_groups("DR")),
-        api.postgresql.follow("DR", [("Group", "explode", [], {})], source="host=far"),
+        postgresql_requests.restore("SQL"),
+        postgresql_requests.restore("SQL", time="noon"),
+        postgresql_requests.restore("SQL", xid=-1),
+        postgresql_requests.restore("SQL", latest=True, repository="/r", options=["colour"]),
+        postgresql_requests.restore("SQL", latest=True, into="COPY"),
+        postgresql_requests.restore("SQL", latest=True, into="COPY", creation=new_groups("OTHER")),
+        postgresql_requests.setup_backups("SQL", keep=0),
+        postgresql_requests.upgrade("SQL", -18),
+        postgresql_requests.adopt("NEW", "main", "192.0.2.60/24", new_groups("NEW")),
+        postgresql_requests.follow("DR", new_groups("DR")),
+        postgresql_requests.follow("DR", [("Group", "explode", [], {})], source="host=far"),
     ],
 )
 def test_bad_arguments_start_nothing(world, start):
@@ -212,8 +215,8 @@ def required_position(world):
     ("scenario", "start"),
     [
         (DatabaseScenario, RESTORE),
-        (DatabaseScenario, api.postgresql.upgrade("SQL", 18)),
-        (RollbackOfUpgrade, api.postgresql.roll_back_upgrade("SQL")),
+        (DatabaseScenario, postgresql_requests.upgrade("SQL", 18)),
+        (RollbackOfUpgrade, postgresql_requests.roll_back_upgrade("SQL")),
     ],
 )
 def test_a_confirmation_without_effect_is_repeated(scenario, start):
@@ -284,7 +287,7 @@ def test_reinit_keeps_a_restored_backup_that_was_never_promoted(world):
     world._replicate = lambda: None
     world.access.report_in_sync("SQL Primary", "NODE1", "NODE3")
 
-    assert world.run(api.postgresql.reinit("SQL", "NODE2"))["status"] == "succeeded"
+    assert world.run(postgresql_requests.reinit("SQL", "NODE2"))["status"] == "succeeded"
 
     assert world.kept() == [[], ["restored"], []]
     assert world.disks["SQL"]["NODE2"].data is None and not world.value("Discard")
@@ -293,7 +296,7 @@ def test_reinit_keeps_a_restored_backup_that_was_never_promoted(world):
 def test_an_undo_without_the_restoring_node_starts_the_readers_and_names_reinit():
     world = DatabaseScenario(create_with_reader)
     crash_at(world, "commit_exchange", cancels=True)
-    undo = api.postgresql.undo_restore("SQL")
+    undo = postgresql_requests.undo_restore("SQL")
 
     assert "cluster postgresql reinit SQL NODE2" in world.send(api.operation.preview(undo))["warnings"][-1]
     assert world.run(undo)["status"] == "succeeded"

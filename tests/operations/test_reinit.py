@@ -9,13 +9,14 @@ from clussvc.admin.server import AdminServer
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.model.states import ResourceState
 from clussvc.operations.cluster import Failed
-from clussvc.operations.kinds.postgresql import reinit
+from clussvc.resources.types.postgresql import requests as postgresql_requests
+from clussvc.resources.types.postgresql.operations import reinit
 from tests.operations.fake_databases import DatabaseScenario
 from tests.operations.harness import cancel, run_command
 from tests.operations.scenarios.postgresql import Reinit
 from tests.waiting import wait_until
 
-START = api.postgresql.reinit("SQL", "NODE3")
+START = postgresql_requests.reinit("SQL", "NODE3")
 
 
 class SlowClone(DatabaseScenario):
@@ -56,7 +57,7 @@ def world(monkeypatch):
 def test_the_database_is_locked_until_the_replica_is_built(world):
     def start_another(_):
         with pytest.raises(Failed) as refused:
-            world.send(api.postgresql.reinit("SQL", "NODE2"))
+            world.send(postgresql_requests.reinit("SQL", "NODE2"))
         assert refused.value.code == "operation-conflict"
         world.is_cloning = False
         world.access.settle()

@@ -17,7 +17,7 @@ TIMEOUT_S = 180
 _CRASHING = f"""
 import os, runpy
 from clussvc.admin.operations import client
-from clussvc.operations.kinds.postgresql.database import Record
+from clussvc.resources.types.postgresql.operations.database import Record
 
 left = [int(os.environ["PHASES"])]
 

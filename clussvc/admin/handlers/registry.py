@@ -12,23 +12,23 @@ from clussvc.admin.handlers.configuration import ConfigurationHandler
 from clussvc.admin.handlers.deployment import DeploymentHandler
 from clussvc.admin.handlers.event_stream import EventStreamHandler
 from clussvc.admin.handlers.fence import FenceHandler
-from clussvc.admin.handlers.file_server import FileServerHandler
 from clussvc.admin.handlers.group import GroupHandler
 from clussvc.admin.handlers.http_api import HttpApiHandler, TokenHandler
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.handlers.maintenance import UpkeepHandler
-from clussvc.admin.handlers.mirror import MirrorHandler
 from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
 from clussvc.admin.handlers.operation import OperationHandler, start_method
 from clussvc.admin.handlers.patch import PatchHandler
-from clussvc.admin.handlers.postgresql import PostgreSQLHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.roles import Caller
 from clussvc.api.requests import StartType
 from clussvc.ports import ClusterAccess
+from clussvc.resources.types.mirror.handler import MirrorHandler
+from clussvc.resources.types.postgresql.handler import PostgreSQLHandler
+from clussvc.resources.types.shares.handler import FileServerHandler
 
 HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "Cluster": ClusterHandler,

@@ -11,7 +11,7 @@ from clussvc.diagnostics.model import Health, Problem
 from clussvc.model.config import Config
 from clussvc.model.operations import Lock, Operation
 from clussvc.model.suggestions import command
-from clussvc.operations.database_commands import how_to_finish, is_rollback, verb_of
+from clussvc.resources.types.postgresql.operations.remedies import how_to_finish, is_rollback, verb_of
 
 OPERATIONS: Final = {
     "State.Restore": ("restore", "restore", "--undo"),

@@ -49,8 +49,8 @@ def _properties(name: str, values: Values) -> list[Change]:
 
 
 def _resources(session: Session, name: str, template_name: str, given: Mapping[str, str]) -> list[Change]:
+    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
     from cluster_cli import templates
-    from cluster_cli.commands.storage.mirror_creation import in_place_of_disk
 
     template, level = templates.find(template_name), session.level
     changes = template.resources_for(name, given, level=level)

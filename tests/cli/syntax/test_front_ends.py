@@ -64,10 +64,10 @@ def requests_from(roots):
         if name in seen or module not in MODULES:
             continue
         seen.add(name)
-        if module.removeprefix("clussvc.api.") in objects:
-            declared = api.find(objects[module.removeprefix("clussvc.api.")], member)
+        if module.removeprefix("clussvc.api") in objects:
+            declared = api.find(objects[module.removeprefix("clussvc.api")], member)
             requests |= {declared.name} if declared else set()
-            pending += [f"clussvc.operations.kinds.{declared.module}.KINDS"] if isinstance(declared, StartType) else []
+            pending += [f"{declared.module}.KINDS"] if isinstance(declared, StartType) else []
             continue
         defined, imported = definitions(module)
         for node in ast.walk(defined[member]) if member in defined else ():
@@ -102,7 +102,7 @@ def test_no_request_is_missing_from_a_syntax(entries):
     assert missing == WITHOUT_A_COMMAND.keys()
 
 
-@pytest.mark.parametrize("package", ["commands", "postgresql", "output", "http_api", "console"])
+@pytest.mark.parametrize("package", ["commands", "output", "http_api", "console"])
 def test_shared_code_knows_no_syntax(package):
     syntaxes = ("click", "cluster_cli.cluster_exe", "cluster_cli.verbs")
     modules = [module for module in MODULES if is_within(module, f"cluster_cli.{package}")]

@@ -5,6 +5,7 @@ from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import StartOperation
 from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.operations.arguments import unpack
+from clussvc.resources.types.shares import requests as file_server_requests
 from clussvc.service.queries import held_passwords
 from tests.operations.harness import Scenario, prepared_access
 
@@ -50,7 +51,7 @@ class Join(Scenario):
         return {"result": {"notes": [], "domain": "ad.example.com", "host_name": "files.ad.example.com"}}
 
     def start(self, password=PASSWORD):
-        return api.file_server.join("FILES", "Administrator", password, "ad.example.com")
+        return file_server_requests.join("FILES", "Administrator", password, "ad.example.com")
 
     def check(self, row):
         assert self.domain_changes == (row["status"] == "succeeded")
@@ -72,4 +73,4 @@ class Leave(Join):
         self.send(api.resource.set_private("FILES Server", values, []))
 
     def start(self, password=PASSWORD):
-        return api.file_server.leave("FILES", "Administrator", password)
+        return file_server_requests.leave("FILES", "Administrator", password)

@@ -1,12 +1,12 @@
 """Operations on PostgreSQL databases. No data are lost, and the database ends online with the old or the new ones."""
 
-from clussvc import api
+from clussvc.resources.types.postgresql import requests as postgresql_requests
 from tests.operations.fake_databases import Data, DatabaseScenario, new_groups
 
 
 class Restore(DatabaseScenario):
     def start(self):
-        return api.postgresql.restore("sql", latest=True, node="node2")
+        return postgresql_requests.restore("sql", latest=True, node="node2")
 
     def check(self, row):
         has_succeeded = row["status"] == "succeeded"
@@ -18,10 +18,10 @@ class Restore(DatabaseScenario):
 class UndoOfRestore(DatabaseScenario):
     def __init__(self):
         super().__init__()
-        self.run(api.postgresql.restore("SQL", name="point"))
+        self.run(postgresql_requests.restore("SQL", name="point"))
 
     def start(self):
-        return api.postgresql.undo_restore("SQL")
+        return postgresql_requests.undo_restore("SQL")
 
     def check(self, row):
         served, kept = ("old", "restored") if row["status"] == "succeeded" else ("restored", "old")
@@ -31,7 +31,7 @@ class UndoOfRestore(DatabaseScenario):
 
 class RestoreIntoNewGroup(DatabaseScenario):
     def start(self):
-        return api.postgresql.restore("SQL", name="point", into="COPY", creation=new_groups("COPY"))
+        return postgresql_requests.restore("SQL", name="point", into="COPY", creation=new_groups("COPY"))
 
     def check(self, row):
         self.assert_serves("old")
@@ -53,7 +53,7 @@ class Reinit(DatabaseScenario):
         super().__init__(_create_with_reader)
 
     def start(self):
-        return api.postgresql.reinit("SQL", "node3")
+        return postgresql_requests.reinit("SQL", "node3")
 
     def check(self, row):
         self.assert_serves("old")
@@ -63,7 +63,7 @@ class Reinit(DatabaseScenario):
 
 class BackupSetup(DatabaseScenario):
     def start(self):
-        return api.postgresql.setup_backups("SQL", stanza="new", secrets=["repo1-cipher-pass=correct-horse"])
+        return postgresql_requests.setup_backups("SQL", stanza="new", secrets=["repo1-cipher-pass=correct-horse"])
 
     def check(self, row):
         self.assert_serves("old")
@@ -74,7 +74,7 @@ class BackupSetup(DatabaseScenario):
 
 class MinorUpdate(DatabaseScenario):
     def start(self):
-        return api.postgresql.update("SQL", "/opt/new")
+        return postgresql_requests.update("SQL", "/opt/new")
 
     def check(self, row):
         self.assert_serves("old")
@@ -85,7 +85,7 @@ class MinorUpdate(DatabaseScenario):
 
 class MajorUpgrade(DatabaseScenario):
     def start(self):
-        return api.postgresql.upgrade("SQL", 18, "/opt/new")
+        return postgresql_requests.upgrade("SQL", 18, "/opt/new")
 
     def check(self, row):
         has_succeeded = row["status"] == "succeeded"
@@ -98,12 +98,12 @@ class MajorUpgrade(DatabaseScenario):
 class RollbackOfUpgrade(DatabaseScenario):
     def __init__(self):
         super().__init__()
-        self.run(api.postgresql.upgrade("SQL", 18))
+        self.run(postgresql_requests.upgrade("SQL", 18))
         for disk in self.disks["SQL"].values():
             disk.data = Data("later", "18")
 
     def start(self):
-        return api.postgresql.roll_back_upgrade("SQL")
+        return postgresql_requests.roll_back_upgrade("SQL")
 
     def check(self, row):
         served, version, kept = ("old", "15", "later") if row["status"] == "succeeded" else ("later", "18", "old")
@@ -112,7 +112,7 @@ class RollbackOfUpgrade(DatabaseScenario):
 
 
 def adoption():
-    return api.postgresql.adopt("NEW", "/mnt/main", "192.0.2.60/24", new_groups("NEW"))
+    return postgresql_requests.adopt("NEW", "/mnt/main", "192.0.2.60/24", new_groups("NEW"))
 
 
 class Adoption(DatabaseScenario):
@@ -133,7 +133,7 @@ class RollbackOfAdoption(DatabaseScenario):
         self.run(adoption())
 
     def start(self):
-        return api.postgresql.roll_back_adoption("NEW")
+        return postgresql_requests.roll_back_adoption("NEW")
 
     def check(self, row):
         if row["status"] == "succeeded":
@@ -143,7 +143,7 @@ class RollbackOfAdoption(DatabaseScenario):
 
 
 def following():
-    return api.postgresql.follow("DR", new_groups("DR"), source="host=far user=copies", password="correct-horse")
+    return postgresql_requests.follow("DR", new_groups("DR"), source="host=far user=copies", password="correct-horse")
 
 
 class Follow(DatabaseScenario):
@@ -168,7 +168,7 @@ class Promotion(DatabaseScenario):
             disk.data = Data("newest" if node == "NODE2" else "behind")
 
     def start(self):
-        return api.postgresql.promote("DR", force=True)
+        return postgresql_requests.promote("DR", force=True)
 
     def check(self, row):
         if row["status"] == "succeeded":

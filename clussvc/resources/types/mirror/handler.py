@@ -1,0 +1,111 @@
+"""The API object Mirror: the state of mirrored disks, the check of a disk, and the creation of a mirror."""
+
+from __future__ import annotations
+
+import ipaddress
+import secrets
+from typing import TYPE_CHECKING, Final, cast
+
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.api.requests import Change, encoded, plain
+from clussvc.diagnostics.status.mirrors import mirrors
+from clussvc.model import reports
+from clussvc.model.messages import Message, Suggestion
+from clussvc.model.reports import Report
+from clussvc.model.resources.mirrors import MIRROR_TOPIC
+from clussvc.resources.types.mirror import requests
+
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import DiskCheck, MirrorRow
+
+_STATUS_NOT_SUPPORTED: Final = 50
+_STATUS_NOT_FOUND: Final = 5007
+_STATUS_NODE_UNREACHABLE: Final = 5051
+
+
+class MirrorHandler(Handler):
+    """Mirrored disks, for the ``cluster mirror`` commands."""
+
+    @answers(requests.status)
+    def status(self, name: str | None = None) -> list[MirrorRow]:
+        known = mirrors(self.config)
+        found = [each for each in known if not name or name.casefold() in (each.name.casefold(), each.group.casefold())]
+        if name and not found:
+            message = Message(
+                "There is no mirrored disk {name!r}, nor such a group with one. See: cluster mirror list", name=name
+            )
+            raise Refused(Report(code="mirror-not-found", status=_STATUS_NOT_FOUND, message=message))
+        return [*map(encoded, found)]
+
+    @answers(requests.check_disk)
+    def check_disk(
+        self,
+        node: str,
+        disk: str,
+        mirror_id: str = "",
+        needed_bytes: int = 0,
+        network: str = "",
+        port: int = 0,
+        file_system: str = "",
+    ) -> DiskCheck:
+        if self.config.level < 2:
+            message = Message(
+                "A mirrored disk needs functional level 2. Upgrade every node, then run '{command}'.",
+                command=Suggestion("upgrade finish"),
+            )
+            raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
+        try:
+            ipaddress.ip_network(network or "::", strict=False)
+        except ValueError as error:
+            raise Refused(
+                reports.bad_argument("{network!r} is not a network, such as 10.0.1.0/24.", network=network)
+            ) from error
+        name = self.node(node).name
+        question = {
+            "topic": MIRROR_TOPIC,
+            "disk": disk,
+            "mirror_id": mirror_id,
+            "needed_bytes": needed_bytes,
+            "network": network,
+            "ports": [port] if port else [],
+            "programs": [f"mkfs.{file_system}"] if file_system else [],
+        }
+        answer = self.access.inquire(question, [name])[name]
+        if "silent" in answer:
+            message = Message(
+                "{name} did not answer: {problem}. Repeat the command when the node is up.",
+                name=name,
+                problem=answer["silent"],
+            )
+            raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
+        checked = {key: answer[key] for key in ("problems", "size_bytes", "has_data", "address")}
+        return cast("DiskCheck", {"node": name, **checked})
+
+    @makes(requests.create)
+    def create(
+        self,
+        group: str,
+        disks: dict[str, str],
+        network: str = "",
+        mount: str = "",
+        file_system: str = "ext4",
+        mirror_id: str = "",
+    ) -> DeferredUpdate:
+        from clussvc.admin.operations.in_service import HandlerConnection
+        from clussvc.operations.cluster import Cluster, Failed
+        from clussvc.resources.types.mirror.operations.creation import MirrorRequest, add_to_group
+
+        request = MirrorRequest(
+            disks=disks,
+            network=network,
+            file_system=file_system,
+            mirror_id=mirror_id,
+            random_hex=secrets.token_hex,
+            note=self.notes.append,
+        )
+        cluster = Cluster(HandlerConnection(self.access, self.caller, self.kinds))
+        try:
+            _, changes = add_to_group(cluster, request, group, mount)
+        except Failed as failed:
+            raise Refused(failed.report) from None
+        return self.batch_of([Change(*plain(change)) for change in changes])

@@ -1,0 +1,76 @@
+"""Starts the operations of :mod:`clussvc.resources.types.postgresql.operations`, and shows their reports."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from clussvc import api
+from clussvc.api.requests import Change, Start
+from cluster_cli import commands
+from cluster_cli.output.render import Screen, printable
+from cluster_cli.session import Session
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationPreview, OperationRow
+
+CHECK_TIMEOUT_S: Final = 3_600.0
+"""A preview runs jobs, such as ``pg_upgrade --check``."""
+
+
+def perform(
+    session: Session,
+    start: Start,
+    *,
+    has_limit: bool = False,
+    checked: Callable[[Mapping[str, Any]], Start] | None = None,
+    until: Callable[[OperationRow], bool] | None = None,
+) -> Screen:
+    """Check, have the risks confirmed, and run the operation. --timeout and --no-wait apply only with ``has_limit``.
+
+    ``checked`` returns the final request for the details of the check. ``until`` ends the wait for an operation that
+    has a result, and goes on.
+    """
+    session.busy("Checking...")
+    with session.client.call_timeout(CHECK_TIMEOUT_S):
+        planned = commands.operation.plan_of(session, start)
+    session.client.notes.clear()  # They describe supposed changes.
+    if session.whatif or planned["details"].get("problems") or not planned["steps"]:
+        return _report(planned)
+    if planned["risks"]:
+        session.require_force(" ".join(planned["risks"]))
+    for warning in planned["warnings"]:
+        session.progress(printable(warning))
+    final = checked(planned["details"]) if checked else start
+    if not has_limit:
+        return _outcome(commands.operation.complete(session, final, until=until))
+    session.on_risk = "proceed"
+    return commands.operation.perform(session, final, _outcome)
+
+
+def _report(planned: OperationPreview) -> Screen:
+    details = planned["details"]
+    return Screen(text=printable("\n".join(planned["notes"])), data=details, status=int(bool(details.get("problems"))))
+
+
+def _outcome(row: OperationRow) -> Screen:
+    data = dict(row["result"])
+    return Screen(text=printable(data.pop("summary")), data=data)
+
+
+def with_text(screen: Screen, text: str) -> Screen:
+    """Return the same result with other words."""
+    return replace(screen, text=printable(text))
+
+
+def creation(group: str, **values: str) -> list[Change]:
+    """Return the changes that create an empty database from the template, which is a file on this machine."""
+    from cluster_cli import templates
+
+    return [api.group.create(group), *templates.find("postgresql-ha").resources_for(group, values | {"new": "0"})]
+
+
+def given_only(**arguments: Any) -> dict[str, Any]:
+    """Leave out the options that were not given, so that the request's defaults apply."""
+    return {name: value for name, value in arguments.items() if value}

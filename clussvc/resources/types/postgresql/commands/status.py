@@ -1,0 +1,67 @@
+"""``cluster postgresql status``: the role, state and lag of each server, the backups, and the problems."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc import api
+from clussvc.resources.types.postgresql.commands.database import Database
+from cluster_cli.commands.declaration import argument, flag, query
+from cluster_cli.commands.kinds import (
+    GROUP,
+)
+from cluster_cli.output import databases, overview, tables, terminal
+from cluster_cli.output.render import Screen
+from cluster_cli.session import STATUS_UNHEALTHY, Session
+
+_HEADINGS: Final = ("NODE", "ROLE", "STATE", "IN SYNC", "TL", "LSN", "RECEIVE LAG", "REPLAY LAG", "VERSION", "NOTES")
+
+
+@query("postgresql status")
+@argument("group", GROUP)
+@flag("--check", "Exit with code 3 unless the health is ok.")
+def status(session: Session, group: str, check: bool) -> Screen:
+    """Show the role, state and lag of each server, and the last backup."""
+    parts = Database(session, group)
+    names = (parts.group, parts.replica_group, *parts.reader_groups)
+    own, *others = (session.call(api.group.health(name)) for name in names)
+    database, problems = own["database"], [*own["problems"]]
+    problems += [each for other in others for each in other["problems"] if each not in problems]
+    health = "degraded" if own["health"] == "ok" and any(each["health"] != "ok" for each in others) else own["health"]
+    readers = [{"node": each["node"], "addresses": each["addresses"]} for each in others if _serves_readers(each)]
+    facts = [
+        ("Database", parts.group),
+        ("Health", health),
+        ("State", overview.state_of(own)),
+        ("Address", own["addresses"]),
+        ("Read address", [f"{address} on {each['node']}" for each in readers for address in each["addresses"]]),
+        ("Durability", database["durability"]),
+        ("Last backup", databases.last_backup(database) or "not set up"),
+        ("Last full backup", databases.age(database, "last_full_backup_s")),
+        ("Archive backlog", databases.backlog(database)),
+    ]
+    lines = [*tables.facts(facts, session.paint), ""]
+    lines += terminal.table(_HEADINGS, [_row(each) for each in database["nodes"]], session.paint)
+    lines += overview.problem_section(problems, database["at_ms"], session.paint)
+    data = {**database, "health": health, "addresses": own["addresses"], "readers": readers, "problems": problems}
+    return Screen(text="\n".join(lines), data=data, status=STATUS_UNHEALTHY if check and health != "ok" else 0)
+
+
+def _serves_readers(group: databases.Data) -> bool:
+    return not group["parallel"] and group["observed"] == "Online"
+
+
+def _row(node: databases.Data) -> list[str]:
+    cells = (
+        node["node"],
+        node["role"],
+        databases.state(node),
+        "" if node["in_sync"] is None or node["role"] == "primary" else "yes" if node["in_sync"] else "no",
+        node["timeline"],
+        node["lsn"],
+        databases.lag(node, "receive"),
+        databases.lag(node, "replay"),
+        node["version"],
+        ", ".join(node["notes"]),
+    )
+    return [str(each or "-") for each in cells]

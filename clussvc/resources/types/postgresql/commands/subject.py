@@ -1,0 +1,17 @@
+"""``cluster postgresql``: imports the modules that declare its commands."""
+
+import importlib
+
+for _name in (
+    "status",
+    "durability",
+    "slots",
+    "reinit",
+    "backups",
+    "restore",
+    "kept",
+    "adoption",
+    "standby",
+    "upgrade",
+):
+    importlib.import_module(f"clussvc.resources.types.postgresql.commands.{_name}")

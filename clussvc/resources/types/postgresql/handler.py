@@ -1,0 +1,126 @@
+"""The API object PostgreSQL: the parts of a replicated database, and the jobs that work on its files."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import TYPE_CHECKING, Any, Final
+
+from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.api.requests import Plain
+from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
+from clussvc.diagnostics.rules.replication import Replication, replications
+from clussvc.groups.providers import readiness_values
+from clussvc.groups.replica_users import READER_TYPE, replicas_used_by
+from clussvc.model import reports
+from clussvc.model.config import Node, Resource
+from clussvc.model.messages import Message
+from clussvc.model.reports import Report
+from clussvc.model.resources.replicas import JOB_TOPIC
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.resources.known_types import find_type
+from clussvc.resources.replicas.exclusions import exclusions
+from clussvc.resources.types.postgresql import requests
+
+if TYPE_CHECKING:
+    from clussvc.api.results.storage import DatabaseParts
+
+PRIMARY_TYPE: Final = "PostgreSQL Leader"
+_STATUS_NOT_SUPPORTED: Final = 50
+_STATUS_NODE_UNREACHABLE: Final = 5051
+
+
+class PostgreSQLHandler(Handler):
+    """Replicated PostgreSQL databases, for the ``cluster postgresql`` commands."""
+
+    @answers(requests.describe)
+    def describe(self, group: str) -> DatabaseParts:
+        config, (service, replica) = self.config, self._database(group)
+        primary, own = service.primary, config.groups[service.primary.group]
+        position = primary.history.position if primary.history else None
+        readers = [
+            config.groups[each.group]
+            for each in config.resources.values()
+            if each.type == READER_TYPE and any(one.instance_of == replica.id for one in replicas_used_by(config, each))
+        ]
+        return {
+            "group": own.name,
+            "primary": primary.name,
+            "replica_group": service.group.name,
+            "replica": replica.name,
+            "reader_groups": [each.name for each in readers],
+            "started_groups": [each.name for each in (service.group, own, *readers) if each.persistent_state],
+            "owner": "" if own.owned is None else config.node_name(own.owned),
+            "term": primary.term,
+            "position": f"{position.system}:{position.timeline}:{position.offset}" if position else "",
+            "level": config.level,
+            "nodes": [
+                {
+                    "name": each.node.name,
+                    "up": each.node.up,
+                    "role": each.role,
+                    "in_sync": bool(each.in_sync),
+                    "excluded": exclusions(config, primary).get(each.node.id, ""),
+                    "group": config.groups[each.resource.group].name if each.resource else "",
+                }
+                for each in service.replicas
+            ],
+        }
+
+    @answers(requests.start_job)
+    def start_job(self, group: str, node: str, job_id: str, name: str, arguments: str, other: str = "") -> Plain:
+        if self.config.level < 2:
+            message = "PostgreSQL operations need functional level 2. Upgrade all nodes, and raise the level."
+            raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
+        try:
+            given = dict(json.loads(arguments))
+        except (ValueError, TypeError) as error:
+            raise Refused(reports.bad_argument("The arguments of a job must be a JSON object.")) from error
+        self.catch_up()
+        target = self.node(node)
+        values = {"values": self._values(group, target), "other_values": self._values(other, target)}
+        state = self._ask(target, job_id, start={"job": name, "node": target.name, "arguments": given, **values})
+        if not name.partition(".")[2].startswith(("check", "inspect")):
+            message = Message(
+                "The PostgreSQL job {name!r} was started on {target}{group}.",
+                name=name[:100],
+                target=target.name,
+                group=group and f" for {group}",
+            )
+            self.access.audit("database-job", message, self.author)
+        return state
+
+    @answers(requests.job)
+    def job(self, node: str, job_id: str, stop: bool = False) -> Plain:
+        return self._ask(self.node(node), job_id, stop=stop)
+
+    def _ask(self, node: Node, job_id: str, **more: Any) -> Plain:
+        if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
+            raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
+        answer = self.access.inquire({"topic": JOB_TOPIC, "id": job_id, **more}, [node.name])[node.name]
+        if "silent" in answer:
+            message = Message(
+                "{node} did not answer: {problem}. Repeat the command when the node is up.",
+                node=node.name,
+                problem=answer["silent"],
+            )
+            raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
+        return dict(answer["state"])
+
+    def _values(self, group: str, node: Node) -> Plain:
+        declaration = find_type(self.config, REPLICA_TYPE)
+        assert declaration is not None
+        given = readiness_values(self.config, self._database(group)[1], node.id) if group else {}
+        return dict(complete_private(declaration, given))
+
+    def _database(self, name: str) -> tuple[Replication, Resource]:
+        group = self.group(name)
+        for service in replications(self.config):
+            if service.primary.type == PRIMARY_TYPE and group.id in (service.primary.group, service.group.id):
+                return service, self.resource(str(service.primary.private["Of"]))
+        remedy = "Name a group that was created from the template postgresql-ha."
+        raise Refused(
+            reports.bad_argument(
+                "The group {group!r} has no replicated PostgreSQL database. {remedy}", group=group.name, remedy=remedy
+            )
+        )

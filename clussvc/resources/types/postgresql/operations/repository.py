@@ -1,0 +1,73 @@
+"""The arguments ``repository``, ``stanza``, ``options`` and ``secrets``, which name a pgBackRest repository."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
+from clussvc.resources.types.postgresql.operations.database import usage_error
+
+ARGUMENTS: Final = ("repository", "stanza", "options", "secrets")
+BACKUP_TYPES: Final = {"full": "full", "diff": "differential", "incr": "incremental"}
+
+
+def pairs_in(entries: Iterable[str] | None) -> list[tuple[str, str]]:
+    """Split entries of the form NAME=VALUE."""
+    parts = (entry.partition("=") for entry in entries or ())
+    return [(name.strip(), value.strip()) for name, _, value in parts]
+
+
+def require_pairs(given: Mapping[str, Any]) -> None:
+    """Refuse options and secrets that are not of the form NAME=VALUE."""
+    for name in ("options", "secrets"):
+        if not all(re.match(r"[^=]+=", entry) for entry in given[name] or ()):
+            raise usage_error(f"Each of the {name} must have the form NAME=VALUE.")
+
+
+def location_of(values: Mapping[str, Any]) -> list[str]:
+    """Return what identifies the stanza that these properties name."""
+    options = dict(pairs_in(values.get("BackupOptions")))
+    names = ("path", "s3-endpoint", "s3-bucket", "gcs-bucket", "azure-container", "sftp-host")
+    return [values.get("BackupStanza") or "", *(options.get(f"repo1-{name}", "").rstrip("/") for name in names)]
+
+
+def repository_changes(group: str, present: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the properties that result from adding the arguments to the present ones."""
+    require_pairs(given)
+    old, new = pairs_in(present.get("BackupOptions")), pairs_in(given["options"])
+    options = dict(old + new)
+    listed = [(name, value) for name, value in old if name not in dict(new)] + new
+    if given["repository"]:
+        options["repo1-path"] = given["repository"].rstrip("/") or "/"
+    if not options.get("repo1-path"):
+        raise usage_error("Give the repository with --repository.")
+    pairs = [(name, value) for name, value in options.items() if name not in REPEATABLE_BACKUP_OPTIONS]
+    pairs += [(name, value) for name, value in listed if name in REPEATABLE_BACKUP_OPTIONS]
+    changes = {
+        "BackupStanza": given["stanza"] or present.get("BackupStanza") or re.sub(r"[^A-Za-z0-9_-]", "_", group),
+        "BackupOptions": [f"{name}={value}" for name, value in pairs if value],
+    }
+    if given["secrets"]:
+        changes["BackupSecrets"] = given["secrets"]
+    return changes
+
+
+def other_repository(group: str, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the properties for reading the repository that the arguments name; empty if they name none."""
+    if not any(given[name] for name in ARGUMENTS):
+        return {}
+    return {"BackupSecrets": None, **repository_changes(group, {}, given)}
+
+
+def time_text(unix_s: float) -> str:
+    """Format a time as ``restore --time`` accepts it. The result for 0 is empty."""
+    return f"{datetime.fromtimestamp(unix_s, UTC):%Y-%m-%d %H:%M:%S} UTC" if unix_s else ""
+
+
+def finished_backup(taken: Mapping[str, Any]) -> str:
+    """Describe the result of the job ``backup.take``."""
+    name = f"{BACKUP_TYPES[taken['type']]} backup {taken['label']}".strip()
+    return f"The {name} finished at {time_text(taken['stop_s'])}."

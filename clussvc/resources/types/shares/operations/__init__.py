@@ -1,0 +1,1 @@
+"""The operations that join and leave an Active Directory domain."""

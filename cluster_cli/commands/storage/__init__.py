@@ -1,1 +1,0 @@
-"""Commands for databases, mirrored disks and file servers."""
