@@ -22,14 +22,20 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Mapping
-from dataclasses import fields, is_dataclass
+from dataclasses import MISSING, fields, is_dataclass
 from functools import cache
 from types import UnionType
 from typing import Any, Final, TypeVar, Union, get_args, get_origin
 
 import msgspec
 
-from clussvc.global_update.format_versions import LATER_FIELDS, NEW_FIELDS, format_of_proposal, later_values
+from clussvc.global_update.format_versions import (
+    LATER_FIELDS,
+    NEW_FIELDS,
+    declarations_in,
+    format_of_proposal,
+    later_values,
+)
 from clussvc.global_update.recent_requests import without_prose
 from clussvc.global_update.updates import Batch, Proposal, Update
 from clussvc.model.config import Config
@@ -38,6 +44,13 @@ from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import FORMAT_OF_LEVEL
 from clussvc.model.messages import encodable
 from clussvc.model.records import NOBODY, Author
+from clussvc.model.resources.resource_type import (
+    PROPERTY_TRAITS,
+    TYPE_TRAITS,
+    PropertyInfo,
+    RegisteredType,
+    TypeDeclaration,
+)
 from clussvc.model.tags import find_tag, tag_of
 
 FORMAT_VERSION: Final = 1
@@ -128,9 +141,10 @@ def _update_parts(update: Update, depth: int) -> tuple[str, object]:
         return "WholeBatch" if update.whole else "Batch", [_update_parts(each, depth + 1) for each in update.updates]
     tag = tag_of(type(update))
     unused = {name for of, name in NEW_FIELDS if of == tag and not getattr(update, name)}
-    if not unused:
+    if not unused and not declarations_in(update):
         return tag, update
-    return tag, {field.name: getattr(update, field.name) for field in fields(update) if field.name not in unused}
+    used = (field.name for field in fields(update) if field.name not in unused)
+    return tag, {name: without_unused_traits(getattr(update, name)) for name in used}
 
 
 def _decode_update(tag: str, raw: msgspec.Raw, depth: int) -> Update:
@@ -189,10 +203,23 @@ def _without_unused_fields(value: object) -> object:
     if isinstance(value, Mapping) and value and _has_later_fields(next(iter(value.values()))):
         return {key: _without_unused_fields(each) for key, each in value.items()}
     if not _has_later_fields(value):
-        return value
+        return without_unused_traits(value)
     unused = {*LATER_FIELDS.get(find_tag(type(value)), ())} - later_values(value).keys()
     named = ((field.name, getattr(value, field.name)) for field in fields(value))  # type: ignore[arg-type]
     return {name: _without_unused_fields(each) for name, each in named if name not in unused}
+
+
+def without_unused_traits(value: object) -> object:
+    """Return type declarations without the traits that have their default. Any other value is returned as it is."""
+    if isinstance(value, (RegisteredType, TypeDeclaration, PropertyInfo)):
+        defaults = PROPERTY_TRAITS if isinstance(value, PropertyInfo) else TYPE_TRAITS
+        named = ((field.name, getattr(value, field.name)) for field in fields(value))
+        return {name: without_unused_traits(part) for name, part in named if part != defaults.get(name, MISSING)}
+    if isinstance(value, tuple) and value and isinstance(value[0], (TypeDeclaration, PropertyInfo)):
+        return tuple(map(without_unused_traits, value))
+    if isinstance(value, dict) and isinstance(next(iter(value.values()), None), RegisteredType):
+        return {key: without_unused_traits(known) for key, known in value.items()}
+    return value
 
 
 def _has_later_fields(value: object) -> bool:

@@ -234,7 +234,9 @@ SECTIONS: Final = (
 
 def later_row(obj: object) -> Row:
     """Return an object's later fields as JSON values, except those that have their own table."""
-    row: Row = codec.to_plain({name: value for name, value in later_values(obj).items() if name != "checkpoints"})
+    values = {name: codec.without_unused_traits(value) for name, value in later_values(obj).items()}
+    values.pop("checkpoints", None)
+    row: Row = codec.to_plain(values)
     return row
 
 

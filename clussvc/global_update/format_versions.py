@@ -18,11 +18,13 @@ from dataclasses import MISSING, Field, fields
 from functools import cache
 from typing import Any, Final
 
-from clussvc.global_update.updates import Batch, Proposal, SetLevel, Update
+from clussvc.global_update.updates import Batch, CreateCluster, Proposal, RegisterType, SetLevel, Update
 from clussvc.model.config import Config
 from clussvc.model.levels import FORMAT_OF_LEVEL
 from clussvc.model.properties import later_fields
 from clussvc.model.records import NOBODY, Author
+from clussvc.model.resources.resource_type import TypeDeclaration, has_traits
+from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.states import MoveCause
 from clussvc.model.tags import find_tag, is_tag, tag_of
 
@@ -190,15 +192,23 @@ def format_of(update: Update) -> int:
     """Return the oldest format version that can express the update."""
     if isinstance(update, Batch):
         return max([ATOMIC_BATCH_FORMAT if update.whole else FIRST_FORMAT, *map(format_of, update.updates)])
+    used = [FORMAT_OF_LEVEL[TRAITS_LEVEL]] if any(map(has_traits, declarations_in(update))) else []
     if isinstance(update, SetLevel):
         # Only nodes that support the new level may continue past this entry.
-        return FORMAT_OF_LEVEL[update.level] if 0 <= update.level < len(FORMAT_OF_LEVEL) else FORMAT_OF_LEVEL[-1]
+        return max([FORMAT_OF_LEVEL[update.level if 0 <= update.level < len(FORMAT_OF_LEVEL) else -1], *used])
     tag = tag_of(type(update))
-    used = [version for (of, name), version in NEW_FIELDS.items() if of == tag and getattr(update, name)]
+    used += [version for (of, name), version in NEW_FIELDS.items() if of == tag and getattr(update, name)]
     used += [
         version for (of, name, value), version in _NEW_VALUES.items() if of == tag and getattr(update, name) == value
     ]
     return max(used, default=_NEW_UPDATES.get(tag, FIRST_FORMAT))
+
+
+def declarations_in(update: Update) -> tuple[TypeDeclaration, ...]:
+    """Return the type declarations that an update carries."""
+    if isinstance(update, RegisterType):
+        return (update.declaration,)
+    return update.types if isinstance(update, (CreateCluster, SetLevel)) else ()
 
 
 def format_of_proposal(proposal: Proposal) -> int:

@@ -4,6 +4,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo
+from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import (
@@ -20,9 +21,12 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 
 __all__ = [
+    "ADDRESS_KIND",
     "CANNOT_ASK",
+    "DISK_KIND",
     "STILL_RUNNING",
     "Activity",
+    "Capability",
     "ClusterError",
     "Evidence",
     "ExclusiveClaim",

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Final
 
 from clussvc.compat.level0_types import LEVEL0_TYPES, check_level0
+from clussvc.compat.type_traits import with_traits
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration, check_kinds, missing_values
+from clussvc.model.resources.traits import Capability
+from clussvc.model.settings import RESOURCE_TYPES_MAX
+
+_effective: Final[dict[int, tuple[RegisteredType, TypeDeclaration]]] = {}
+"""The results of ``find_type`` by the identity of the registered type, which the entry keeps alive."""
 
 
 def known_types(config: Config) -> Mapping[str, RegisteredType]:
@@ -17,9 +24,27 @@ def known_types(config: Config) -> Mapping[str, RegisteredType]:
 
 
 def find_type(config: Config, name: str) -> TypeDeclaration | None:
-    """Return the declaration of a type by case-insensitive name, or None."""
+    """Return the declaration of a type by case-insensitive name, or None. It has its traits at every level."""
     known = known_types(config).get(name.casefold())
-    return known.effective if known is not None else None
+    if known is None:
+        return None
+    cached = _effective.get(id(known))
+    if cached is None:
+        if len(_effective) >= 2 * RESOURCE_TYPES_MAX:
+            _effective.clear()
+        info = known.effective
+        cached = _effective[id(known)] = known, info if info.package or info.api_version else with_traits(info)
+    return cached[1]
+
+
+def type_of(config: Config, resource: Resource) -> TypeDeclaration:
+    """Return the declaration of a resource's type, or one without properties if the type is unknown."""
+    return find_type(config, resource.type) or TypeDeclaration(name=resource.type, description="")
+
+
+def has_capability(config: Config, resource: Resource, capability: Capability) -> bool:
+    """Return whether the type of the resource declares the capability."""
+    return capability in type_of(config, resource).capabilities
 
 
 def type_names(config: Config) -> list[str]:

@@ -15,7 +15,7 @@ from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.reports import bad_argument, type_refused
-from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.resource_type import TypeDeclaration, for_level
 from clussvc.resources.known_types import known_types, type_names
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ class ResourceTypeHandler(Handler):
                     "The type is called {name!r} and cannot be registered under another name.", name=found.name
                 )
             )
-        register = updates.RegisterType(declaration=found)
+        register = updates.RegisterType(declaration=for_level(found, self.config.level))
         intervals = {"LooksAlivePollInterval": looks_alive_ms, "IsAlivePollInterval": is_alive_ms}
         common = {each: value for each, value in intervals.items() if value is not None}
         if not common:

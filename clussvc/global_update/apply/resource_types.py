@@ -29,7 +29,13 @@ from clussvc.model.reports import (
     type_not_found,
     type_refused,
 )
-from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration, declaration_problem
+from clussvc.model.resources.resource_type import (
+    RegisteredType,
+    TypeDeclaration,
+    adds_traits,
+    declaration_problem,
+    for_level,
+)
 from clussvc.model.settings import RESOURCE_TYPES_MAX
 from clussvc.resources.known_types import type_names
 
@@ -38,12 +44,15 @@ UNREADY_NAMED_MAX: Final = 5
 
 
 def with_types(config: Config, declarations: Iterable[TypeDeclaration]) -> Config:
-    """Return the configuration with those built-in types added whose names are not registered yet."""
-    known = dict(config.types)
-    for declaration in declarations:
-        if not declaration_problem(declaration) and len(known) < RESOURCE_TYPES_MAX:
-            known.setdefault(declaration.name.casefold(), RegisteredType(declaration=declaration))
-    return replace(config, types=known) if len(known) > len(config.types) else config
+    """Return the configuration with the built-in types that it lacks, and with the traits that its level allows."""
+    types = dict(config.types)
+    for declaration in (for_level(info, config.level) for info in declarations):
+        key = declaration.name.casefold()
+        if key in types and adds_traits(types[key].declaration, declaration):
+            types[key] = replace(types[key], declaration=declaration)
+        elif not declaration_problem(declaration) and len(types) < RESOURCE_TYPES_MAX:
+            types.setdefault(key, RegisteredType(declaration=declaration))
+    return replace(config, types=types) if types != config.types else config
 
 
 def register_type(config: Config, update: RegisterType) -> Result:
@@ -69,7 +78,7 @@ def register_type(config: Config, update: RegisterType) -> Result:
         if old.package != new.package:
             owner = f"package {old.package}" if old.package else "clussvc itself"
             return type_refused(new.name, f"the cluster has that type from {owner}")
-        if new.version <= old.version:
+        if new.version <= old.version and not adds_traits(old, new):
             return type_refused(
                 new.name,
                 Message(

@@ -11,14 +11,16 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
-from typing import Any, Final, Literal
+from dataclasses import dataclass, field, fields, replace
+from itertools import dropwhile
+from typing import Any, Final, Literal, get_args
 
 from clussvc.model.aliases import display_name
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.mirrors import MIRRORED_DISK, PHYSICAL_DISK
+from clussvc.model.resources.traits import TRAITS_LEVEL, Capability, State, Syntax, Unit
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
 from clussvc.model.user_input import units
 from clussvc.model.user_input.foreign_keys import hint_for
@@ -54,6 +56,22 @@ class PropertyInfo:
     secret: bool = False
     """The value is a password or key and is never displayed."""
     doc: str = ""
+
+    # The traits (PROPERTY_TRAITS).
+    label: str = ""
+    """The caption of its field in the console, if the name is not clear enough."""
+    unit: Unit = ""
+    """The unit in which a duration or a size is stored. It can be typed in any other."""
+    reloadable: bool | None = None
+    """Whether a change applies without a restart. None means ``TypeDeclaration.reloadable``."""
+    state: State = ""
+    level: int = 0
+    """The functional level from which every node knows the property. It is refused below that level."""
+    syntax: Syntax = ""
+    item_start: str = ""
+    """For a list, a regular expression for the start of an item. Other text after a comma continues the last item."""
+    comma_after: str = ""
+    """With ``item_start``, a regular expression that must occur in an item before it can contain a comma."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -104,6 +122,17 @@ class TypeDeclaration:
     package: str = ""
     """The installed package that provides the type; empty for a built-in type."""
 
+    # The traits (TYPE_TRAITS).
+    api_version: int = 0
+    """The lowest ``clussvc.plugin.API_VERSION`` that the type needs. 0 is the interface of release 0.3.0."""
+    capabilities: tuple[Capability, ...] = ()
+    stands_for: str = ""
+    """Another type whose requests this one satisfies as a provider, such as ADDRESS_KIND or DISK_KIND."""
+    reloadable: bool = False
+    """The default of ``PropertyInfo.reloadable``."""
+    fixed_ports: tuple[int, ...] = ()
+    """The TCP ports on which it listens, if it has no property ``Port``."""
+
     def property_named(self, name: str) -> PropertyInfo | None:
         """Find a property by name (case-insensitive)."""
         wanted = name.casefold()
@@ -114,6 +143,42 @@ class TypeDeclaration:
         if self.package:
             return units.guessed(known.name, known.kind, known.doc)
         return units.BUILT_IN.get((self.name, known.name), "")
+
+    def needing_restart(self, changed: Iterable[str]) -> list[str]:
+        """Return the changed properties that are not reloadable. One of them defers the whole change."""
+        exceptions = {known.name.casefold() for known in self.private if known.reloadable == (not self.reloadable)}
+        return [name for name in changed if (name.casefold() in exceptions) == self.reloadable]
+
+
+def _defaults_from(cls: type[Any], first: str) -> dict[str, Any]:
+    return {field.name: field.default for field in dropwhile(lambda field: field.name != first, fields(cls))}
+
+
+PROPERTY_TRAITS: Final = _defaults_from(PropertyInfo, "label")
+TYPE_TRAITS: Final = _defaults_from(TypeDeclaration, "api_version")
+"""The fields that need TRAITS_LEVEL, with their defaults. They are not encoded while they have those."""
+
+
+def without_traits(info: TypeDeclaration) -> TypeDeclaration:
+    """Return the part of a declaration that can be stored below TRAITS_LEVEL."""
+    return replace(info, private=tuple(replace(known, **PROPERTY_TRAITS) for known in info.private), **TYPE_TRAITS)
+
+
+def has_traits(info: TypeDeclaration) -> bool:
+    """Return whether storing the declaration needs TRAITS_LEVEL."""
+    return bool(info.api_version) or info != without_traits(info)
+
+
+def for_level(info: TypeDeclaration, level: int) -> TypeDeclaration:
+    """Return what to register at that functional level. A package that states an API version cannot do without its
+    traits, so its registration is refused below TRAITS_LEVEL.
+    """
+    return info if level >= TRAITS_LEVEL or (info.package and info.api_version) else without_traits(info)
+
+
+def adds_traits(old: TypeDeclaration, new: TypeDeclaration) -> bool:
+    """Return whether ``old`` is what was stored of ``new`` below TRAITS_LEVEL. They have the same version."""
+    return old != new and old == without_traits(new)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -286,6 +351,8 @@ def declaration_problem(info: TypeDeclaration) -> str:
                 name=known.name,
                 problem=check_kinds(info, {known.name: known.default})[0],
             )
+        if problem := _trait_problem(known):
+            return f"the property {known.name} {problem}"
     unknown = [name for claim in info.claims for name in claim.properties if name.casefold() not in seen]
     if unknown:
         return Message(
@@ -295,4 +362,16 @@ def declaration_problem(info: TypeDeclaration) -> str:
         )
     if info.looks_alive_interval_ms < 0 or info.is_alive_interval_ms <= 0:
         return Message("its poll intervals are not valid numbers of milliseconds", "poll-intervals-not-valid")
+    return ""
+
+
+def _trait_problem(known: PropertyInfo) -> str:
+    for trait, choices in (("unit", Unit), ("state", State), ("syntax", Syntax)):
+        value, allowed = getattr(known, trait), get_args(choices)
+        if value not in allowed:
+            return f"has the {trait} {value!r}; use one of: {', '.join(filter(None, allowed))}"
+    if known.unit and known.kind != "D":
+        return "has a unit, so it must be of kind D"
+    if (known.item_start or known.syntax in ("settings", "text")) and known.kind != "M":
+        return "has the syntax of a list, so it must be of kind M"
     return ""

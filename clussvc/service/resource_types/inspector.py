@@ -25,6 +25,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import INTERFACE_PROPERTIES
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.resources.sdk.validation import code_of, suspension_summary
 from clussvc.resources.types.base import ResourceType
@@ -64,10 +65,13 @@ class TypeInspector:
         With ``config``, only the built-in types that it uses or does not know are imported.
         Raises ClusterError(``type-stuck``) if the packages cannot be inspected.
         """
+        registered = []
         if config is not None:
+            registered = [known.declaration for known in config.types.values()]
+            registered = [info for info in registered if info.api_version or config.level < TRAITS_LEVEL]
             # An upgrade with pip may replace the files before a type is needed.
             TypeCatalogue().preload({resource.type for resource in config.resources.values()})
-        built_in = built_in_declarations(known.declaration for known in (config.types.values() if config else ()))
+        built_in = built_in_declarations(registered)
         if not entry_points(group=ENTRY_POINT_GROUP):
             return built_in, {}
         with self._lock:

@@ -22,7 +22,8 @@ from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.reports import Report
-from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.resource_type import TypeDeclaration, adds_traits, for_level
+from clussvc.model.resources.traits import TRAITS_LEVEL
 
 RETRY_INTERVAL_S: Final = 2.0
 """Delay after a proposal has failed, as during an election."""
@@ -46,7 +47,7 @@ class TypeRegistrar:
         self._installed = installed
         self._config = config
         self._execute = execute
-        self._seen: tuple[Mapping[str, object] | None, int] = (None, 0)
+        self._seen: tuple[Mapping[str, object] | None, int, int] = (None, 0, 0)
         self._first_devices: Mapping[FenceDeviceId, FenceDevice] | None = None
         self._wake = threading.Event()
         self._stopping = False
@@ -62,14 +63,15 @@ class TypeRegistrar:
         self._wake.set()
 
     def update_config(self, config: Config) -> None:
-        """Schedule a run if the types or this node's incarnation have changed. Does not block."""
+        """Schedule a run if the types, the level or this node's incarnation have changed. Does not block."""
         if self._first_devices is None:
             self._first_devices = config.fence_devices
         own = config.nodes.get(self._node)
         incarnation = own.incarnation if own is not None and own.up else 0
         # The mappings of a configuration are never changed in place.
-        if config.types and incarnation and (self._seen[0] is not config.types or self._seen[1] != incarnation):
-            self._seen = config.types, incarnation
+        has_changed = self._seen[0] is not config.types or self._seen[1:] != (incarnation, config.level)
+        if config.types and incarnation and has_changed:
+            self._seen = config.types, incarnation, config.level
             self._wake.set()
 
     def _run(self) -> None:
@@ -91,6 +93,8 @@ class TypeRegistrar:
         installed, broken = self._installed()
         for name, reason in broken.items():
             log.warning("type.broken", type=name, because=reason)
+        level = self._config().level
+        installed = tuple(for_level(info, level) for info in installed)
         if not broken and not self._migrate_fence_devices(installed):
             return False
         config = self._config()
@@ -98,7 +102,10 @@ class TypeRegistrar:
         for each in installed:
             known = config.types.get(each.name.casefold())
             newer = known is not None and known.declaration.version < each.version
-            if newer or (known is None and not each.package):
+            newer = newer or (known is not None and adds_traits(known.declaration, each))
+            if newer and level < TRAITS_LEVEL and each.api_version:
+                log.warning("type.differs", type=each.name, because=f"it needs functional level {TRAITS_LEVEL}")
+            elif newer or (known is None and not each.package):
                 updates.append(RegisterType(declaration=each))
             elif known is not None and known.declaration != each and known.declaration.version == each.version:
                 log.warning(

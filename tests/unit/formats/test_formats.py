@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import typing
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from clussvc.global_update import format_versions
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
+from clussvc.model.resources.resource_type import PROPERTY_TRAITS, TYPE_TRAITS
 from clussvc.model.tags import tag_of
 from clussvc.resources.monitor.protocol import Ping, Pong
 from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
@@ -27,6 +29,11 @@ PLACES = {
     "Config.fence_devices.<value>": FenceDevice,
     "Config.networks.<value>": Network,
 }
+TRAIT = re.compile(
+    r"(Config\.types\.<value>\.declaration|RegisterType\.declaration|(FoundCluster|SetLevel)\.types\.<item>)\."
+    rf"({'|'.join(TYPE_TRAITS)}|private\.<item>\.({'|'.join(PROPERTY_TRAITS)}))\b"
+)
+"""The lines of traits. tests/unit/resources/test_traits.py shows that they are not written below level 3."""
 
 
 def is_declared_newer(line, level):
@@ -55,7 +62,7 @@ def is_declared_newer(line, level):
 @pytest.mark.parametrize("level", RELEASED_LEVELS)
 def test_a_released_level_accepts_what_its_release_did(level):
     pinned = set((HERE / f"level-{level}.txt").read_text().splitlines())
-    today = log_lines(tag_of, level)
+    today = {line for line in log_lines(tag_of, level) if not TRAIT.match(line)}
     # A field that a later release already has is no longer excused by being in LATER_FIELDS: that release writes it.
     released_fields = {line.partition(": ")[0] for line in pinned}
 

@@ -23,6 +23,7 @@ from clussvc.model.resources.resource_type import (
     complete_private,
     declaration_problem,
     stands_for,
+    without_traits,
 )
 from clussvc.resources.type_info import ResourceTypeInfo, check_private
 from clussvc.resources.types import catalogue
@@ -50,9 +51,10 @@ def test_every_type_is_found_by_its_name(name):
 
 
 def said(info):
-    """Serialise a declaration. Fields at their default are left out, so adding a field changes nothing."""
+    """Serialise a declaration without its traits, which test_traits.py compares. Default fields are left out."""
     blank = codec.to_plain(TypeDeclaration(name="", description=""))
-    plain = {name: value for name, value in codec.to_plain(info).items() if value != blank[name]}
+    stored = codec.to_plain(codec.without_unused_traits(without_traits(info)))
+    plain = {name: value for name, value in stored.items() if value != blank[name]}
     return json.dumps(plain, sort_keys=True).encode()
 
 
@@ -66,7 +68,7 @@ def test_a_changed_declaration_has_another_version():
 @pytest.mark.parametrize("name", [known.name for known in LEVEL0_TYPES.values()])
 def test_level_0_types_keep_their_properties(name):
     """Resources created by release 0.1.0 still use them, and nodes of that release may run them."""
-    first, now = LEVEL0_TYPES[name.casefold()].declaration, BUILT_IN[name]
+    first, now = LEVEL0_TYPES[name.casefold()].declaration, without_traits(BUILT_IN[name])
     kept = {known.name: replace(known, doc="") for known in now.private}
 
     assert {known.name: known for known in first.private}.items() <= kept.items()

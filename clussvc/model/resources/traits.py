@@ -1,0 +1,59 @@
+"""The vocabulary of traits: what a declaration tells the core about a type and its properties.
+
+The values are stored in the Raft log from functional level 3 on. docs/plugins/declarations.md explains them to authors.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Final, Literal
+
+TRAITS_LEVEL: Final = 3
+
+ADDRESS_KIND: Final = "IP Address"
+"""What a resource requests to get any provider with an ``Address``, whatever its type."""
+DISK_KIND: Final = "Physical Disk"
+"""What a resource requests to get any provider with a ``MountPoint``, whatever its type."""
+
+Unit = Literal["", "ms", "s", "min", "h", "d", "B", "KiB", "MiB", "GiB", "TiB"]
+
+Syntax = Literal["", "command", "path", "settings", "text"]
+"""``command`` is a command line, which a file may give as a list of arguments. A relative ``path`` starts at the mount
+point of the nearest disk. ``settings`` is a list of NAME=VALUE, and ``text`` any other list with commas in its items.
+"""
+
+State = Literal["", "runtime", "volatile", "commanded", "learned", "one-shot"]
+"""Why a property is not ordinary configuration.
+
+``runtime`` state is never exported, applied, pruned or restored. ``volatile`` state is also dropped when the cluster is
+recovered from a backup. ``commanded`` state is set by commands, and a restore reports it if it differs. A ``learned``
+value is filled in at the first start: a file may set it, but never removes it. A ``one-shot`` permission is set to 0
+after use, and no file changes it then.
+"""
+
+
+class Capability(StrEnum):
+    """A way in which the core treats the resources of a type."""
+
+    FLOATING_ADDRESS = "floating-address"
+    """It puts ``Address`` on an interface of ``Network``. Its group avoids nodes on which that network has failed."""
+    OWNER_ADDRESS = "owner-address"
+    """Its dependents get the owner's own address on the client network as its ``Address``."""
+    PUBLISHES_ADDRESSES = "publishes-addresses"
+    """It publishes the addresses of its providers under a name. Clients can be served without it."""
+    ATTRACTS_CLIENTS = "attracts-clients"
+    """It is informed whether its group serves, so that it can advertise the group only then."""
+    INFRASTRUCTURE = "infrastructure"
+    """It serves no client by itself, so moving it interrupts nothing."""
+    CHECK = "check"
+    """It runs no service. After a failure it is started again every ``Interval`` ms, whatever the restart limits."""
+    QUICK_RELEASE = "quick-release"
+    """``terminate`` never waits for a disk or a server, so automatic timing may choose its shortest leases."""
+    RUNS_ANY_PROGRAM = "runs-any-program"
+    """It may mount anything, so a node without it online need not have the files of its dependents."""
+    RESERVES_DISK = "reserves-disk"
+    """It holds SCSI reservations, which a fence device must not replace."""
+    NEEDS_PEERS = "needs-peers"
+    """It receives the names and addresses of the other nodes."""
+    NEEDS_REPLICAS = "needs-replicas"
+    """Its providers include the local replica of each primary on which it depends."""
