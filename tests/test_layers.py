@@ -50,7 +50,7 @@ MAY_IMPORT = {
     # Core. Every component may also import the model and compat.
     "membership": {"quorum", "global_update"},  # Regroup counts votes, and its results are updates.
     "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
-    "resources": {"nlb", "global_update"},  # NLB properties are validated here, and replicas propose updates.
+    "resources": {"nlb", "global_update", "membership"},  # NLB's properties, updates of replicas, subnets.
     "nlb": {"global_update"},  # The hosts of a farm are the instances of a parallel group.
     "compat": {"resources", "nlb"},  # The types of level 0 validate with their rules.
     "constraints": {"resources"},

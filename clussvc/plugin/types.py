@@ -1,11 +1,17 @@
 """What a resource type needs: its base class, its declaration, the handle of its resource, and helpers."""
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
+from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
+from clussvc.model.suggestions import advice, command
+from clussvc.resources.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, ResourceProblem, Verdict
+from clussvc.resources.hooks.views import Change, ClusterView, NodeView, ResourceView
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import (
     CANNOT_ASK,
@@ -27,19 +33,34 @@ __all__ = [
     "STILL_RUNNING",
     "Activity",
     "Capability",
+    "Change",
     "ClusterError",
+    "ClusterView",
     "Evidence",
     "ExclusiveClaim",
+    "ExternalLog",
+    "FilePattern",
     "Finished",
+    "HostNeeds",
+    "HostServer",
+    "NodeView",
+    "OpenPort",
     "Process",
     "PropertyInfo",
     "PropertyValue",
     "Provider",
+    "Remark",
     "Resource",
+    "ResourceProblem",
     "ResourceType",
     "ResourceTypeInfo",
+    "ResourceView",
     "StateChangeReason",
     "Trial",
+    "Verdict",
+    "advice",
+    "command",
     "missing",
+    "package_hint",
     "text_property",
 ]

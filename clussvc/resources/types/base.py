@@ -42,7 +42,7 @@ A custom resource type subclasses ``ResourceType``.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final, Literal
 
@@ -52,6 +52,8 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.model.security.access_lists import Opening
 from clussvc.model.service_log.resource_logs import ExternalLog
+from clussvc.resources.hooks.results import HostNeeds, ResourceProblem, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.handle import Copies as Copies
@@ -305,6 +307,35 @@ class ResourceType(ABC):
         stored, when the resource may not exist yet, and again before ``online``.
         """
         return ()
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Judge new private properties by the old ones and by the rest of the cluster. Must not inspect the machine.
+
+        Called on the node that receives a command, and with the stored values in validation, but never before a start.
+        The values have the right kinds, but required ones may be missing and ``check`` may refuse them. A mistake that
+        is already stored does not refuse a change that leaves its property as it is.
+        """
+        return ()
+
+    @classmethod
+    def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
+        """Return private properties to store with a new resource. Those that the administrator gave take precedence."""
+        return {}
+
+    @classmethod
+    def find_problems(cls, resource: ResourceView) -> Iterable[ResourceProblem]:
+        """Return the problems that follow from the configuration. Must not inspect the machine or the clock.
+
+        Called again whenever the configuration has changed. A change that causes a problem gets a warning. Report what
+        the running service shows with ``resource.raise_warning`` instead.
+        """
+        return ()
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Return what the resource needs from the operating system of a possible owner, for validation and patching."""
+        return HostNeeds()
 
     @classmethod
     def access_openings(cls, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]) -> Sequence[Opening]:
