@@ -64,6 +64,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "File Server": {
         "": _type(fixed_ports=(445,)),
         "Domain ComputerName DomainControllers IdMapping IdRange OtherIdRange EncryptData MacClients": _LEVEL_2,
+        "StateFolder": _RESTART,
         "EncryptData Settings": _RELOAD,
         "Settings": _SAMBA_SETTINGS,
     },
@@ -83,7 +84,12 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     },
     "IP Address": _ADDRESS,
     "IPv6 Address": _ADDRESS,
-    "Kernel NFS Share": {"": _type(fixed_ports=(2049,)), "GracePeriod": _S, "Clients ManageGroups": _LEVEL_2},
+    "Kernel NFS Share": {
+        "": _type(fixed_ports=(2049,)),
+        "GracePeriod": _S,
+        "StateFolder": _RESTART,
+        "Clients ManageGroups": _LEVEL_2,
+    },
     "Leadership": {"": _type(Capability.QUICK_RELEASE), "CopyTimeout": _S},
     "Message Queuing": {
         "Settings": _SETTINGS,
@@ -128,6 +134,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "Physical Disk": {"": _type(Capability.INFRASTRUCTURE, Capability.RESERVES_DISK), "Signature": _LEARNED},
     "PostgreSQL": {
         "HealthQuery HealthDatabase StopMode Version Initialize": _RELOAD,
+        "LogFile": _RESTART,
         "Version": _RUNTIME,
         "Initialize": _ONE_SHOT,
     },

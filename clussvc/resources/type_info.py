@@ -43,11 +43,12 @@ class ResourceTypeInfo(TypeDeclaration):
 
 
 def declaration_of(info: TypeDeclaration, *, package: str = "") -> TypeDeclaration:
-    """Return the part of a declaration that is stored in the replicated log. ``package`` is empty for
-    built-in types.
+    """Return the part of a declaration that is stored in the replicated log. ``package`` is empty for built-in
+    types, whose API version shows that they were stored with their traits.
     """
     values_by_field = {field.name: getattr(info, field.name) for field in fields(TypeDeclaration)}
-    return TypeDeclaration(**{**values_by_field, "package": package})
+    api_version = info.api_version if package else max(info.api_version, 1)
+    return TypeDeclaration(**{**values_by_field, "package": package, "api_version": api_version})
 
 
 def check_private(info: ResourceTypeInfo, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:

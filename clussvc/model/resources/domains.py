@@ -28,29 +28,39 @@ PROPERTIES: Final = (
         kind="S",
         doc="The DNS name of the Active Directory domain, such as ad.example.com. 'cluster file-server join' sets it. "
         "If unset, the server has only local accounts.",
+        level=2,
     ),
     PropertyInfo(
-        name="ComputerName", kind="S", doc="The name of the server's computer account, of at most 15 characters."
+        name="ComputerName",
+        kind="S",
+        doc="The name of the server's computer account, of at most 15 characters.",
+        level=2,
     ),
     PropertyInfo(
         name="DomainControllers",
         kind="M",
         doc="The addresses or names of the domain controllers to use. If unset, they are found in the DNS.",
+        level=2,
     ),
     PropertyInfo(
         name="IdMapping",
         kind="S",
         doc="How domain accounts get Unix IDs: rid (if unset; computed from the account), ad (the RFC 2307 attributes "
         "uidNumber and gidNumber), autorid or tdb. It is fixed when the server joins.",
+        level=2,
     ),
     PropertyInfo(
-        name="IdRange", kind="S", doc=f"The Unix IDs of the domain's accounts, FIRST-LAST. If unset, {ID_RANGE}."
+        name="IdRange",
+        kind="S",
+        doc=f"The Unix IDs of the domain's accounts, FIRST-LAST. If unset, {ID_RANGE}.",
+        level=2,
     ),
     PropertyInfo(
         name="OtherIdRange",
         kind="S",
         doc="With rid and ad: the Unix IDs of built-in groups and of the accounts of trusted domains. If unset, "
         f"{OTHER_ID_RANGE}.",
+        level=2,
     ),
 )
 

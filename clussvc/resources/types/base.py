@@ -160,8 +160,9 @@ class ResourceType(ABC):
 
         Return False to keep the old values until the resource is next brought online. If this method raises an error,
         it is called again with the old values, which stay in effect on every node until the properties are set again.
+        The default accepts the properties that are declared reloadable, for a type that reads them at each use.
         """
-        return False
+        return not self.info.needing_restart(changed)
 
     def terminate(self) -> None:  # noqa: B027 -- optional, unlike the others
         """Stop immediately. Remaining processes are killed afterwards.

@@ -23,6 +23,7 @@ from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.ocf_agents import OCF_TYPE
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.sdk.switchover import Demotion, refused_promotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, LocalCopy, Resource, ResourceType, text_property
@@ -48,11 +49,13 @@ class Leadership(ResourceType):
                 default=30,
                 minimum=1,
                 doc="Seconds to wait for the replica on this node to come online.",
+                unit="s",
             ),
         ),
         looks_alive_interval_ms=250,
         leads="Of",
         version=2,
+        capabilities=(Capability.QUICK_RELEASE,),
     )
     processes_only = True
     suspension_limits = "It is suspended only together with the replica that it has promoted."

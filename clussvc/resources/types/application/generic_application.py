@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.programs import ENVIRONMENT, RELOAD_SIGNAL
 from clussvc.resources.sdk.foreign_processes import running_command
@@ -42,6 +43,7 @@ class GenericApplication(ResourceType):
                 kind="S",
                 required=True,
                 doc="The program and its arguments, split as a shell would, or in YAML a list; no shell is run.",
+                syntax="command",
             ),
             PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
             PropertyInfo(
@@ -51,16 +53,19 @@ class GenericApplication(ResourceType):
                 maximum=1,
                 doc="1: the program sees the Network Name on which the resource depends as its host name.",
             ),
-            PropertyInfo(name=ENVIRONMENT, kind="M", doc="Each NAME=VALUE, or in YAML a mapping."),
+            PropertyInfo(name=ENVIRONMENT, kind="M", doc="Each NAME=VALUE, or in YAML a mapping.", level=3),
             PropertyInfo(
                 name="StopTimeout",
                 kind="D",
                 maximum=86_400,
                 doc="Seconds before a program that does not stop is killed. If unset: PendingTimeout.",
+                unit="s",
+                level=3,
             ),
             *settings.SHARED_PROPERTIES,
         ),
         version=5,
+        capabilities=(Capability.QUICK_RELEASE,),
     )
     processes_only = True
 

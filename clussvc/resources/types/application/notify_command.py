@@ -40,7 +40,10 @@ class NotifyCommand(ResourceType):
         name="Notify Command",
         description="Commands that run when the group starts or stops on a node. Their failure is only an event.",
         private=(
-            *(PropertyInfo(name=name, kind="S", default="", doc=doc) for name, doc in COMMANDS.items()),
+            *(
+                PropertyInfo(name=name, kind="S", default="", doc=doc, syntax="command")
+                for name, doc in COMMANDS.items()
+            ),
             PropertyInfo(name="User", kind="S", default="", doc="USER or USER:GROUP; empty: root."),
             PropertyInfo(
                 name="Timeout",
@@ -49,8 +52,10 @@ class NotifyCommand(ResourceType):
                 minimum=100,
                 maximum=60_000,
                 doc="Milliseconds for which a stop waits for its command. A termination waits for 2 s at most.",
+                unit="ms",
             ),
         ),
+        reloadable=True,
     )
     suspension_limits = "Its commands may have started a service, for example with systemctl, which would keep running."
 

@@ -40,7 +40,11 @@ class ScheduledTask(ResourceType):
         description="A program that runs on a schedule on the node that owns its group; once, even if the group moves.",
         private=(
             PropertyInfo(
-                name="CommandLine", kind="S", required=True, doc="The program and its arguments; no shell is run."
+                name="CommandLine",
+                kind="S",
+                required=True,
+                doc="The program and its arguments; no shell is run.",
+                syntax="command",
             ),
             PropertyInfo(
                 name="Schedule", kind="S", required=True, doc="Five fields as in a crontab, @daily, or: every 15m."
@@ -70,12 +74,14 @@ class ScheduledTask(ResourceType):
                 maximum=2_000_000,
                 doc="Seconds after which a run is killed and the resource fails. A non-zero exit status is only "
                 "recorded.",
+                unit="s",
             ),
             PropertyInfo(
                 name=LAST_RUN,
                 kind="S",
                 default="",
                 doc="The start time and outcome of the last run. Set automatically.",
+                state="volatile",
             ),
         ),
         version=2,

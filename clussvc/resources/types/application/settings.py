@@ -6,7 +6,7 @@ import os
 import re
 import signal
 from collections.abc import Iterator, Mapping
-from typing import Final
+from typing import Any, Final
 
 from clussvc.linux.process import limits
 from clussvc.model.monitor_messages import PropertyValue
@@ -31,33 +31,53 @@ HOUR_MS: Final = 3_600_000
 _CHECK_FORMS: Final = "http://..., https://..., tcp://HOST:PORT or a command"
 
 
-def _text(name: str, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="S", doc=doc)
+def _text(name: str, doc: str, **traits: Any) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="S", doc=doc, level=3, **traits)
 
 
-def _number(name: str, minimum: int, maximum: int, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="D", minimum=minimum, maximum=maximum, doc=doc)
+def _number(name: str, minimum: int, maximum: int, doc: str, **traits: Any) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="D", minimum=minimum, maximum=maximum, doc=doc, level=3, **traits)
 
 
 SHARED_PROPERTIES: Final = (
     _text("User", "The user that runs the program, by name or number. If unset: root, or the image's user."),
     _text("Group", "Its primary group, by name or number. If unset: that of the user."),
     _number(PRIVILEGED_PORTS, 0, 1, "1: that user may bind ports below 1024, such as 80 and 443."),
-    PropertyInfo(name=SECRET_ENVIRONMENT, kind="M", secret=True, doc="Like Environment, but secret."),
+    PropertyInfo(name=SECRET_ENVIRONMENT, kind="M", secret=True, doc="Like Environment, but secret.", level=3),
     _text("StopSignal", "The signal that asks the main process to stop, such as SIGQUIT."),
     _text(RELOAD_SIGNAL, "The signal that 'cluster resource reload' sends to the main process, such as SIGHUP."),
-    _number("MemoryLimit", 1, 1 << 22, "MB of memory for all its processes together. The kernel kills one beyond it."),
+    _number(
+        "MemoryLimit",
+        1,
+        1 << 22,
+        "MB of memory for all its processes together. The kernel kills one beyond it.",
+        unit="MiB",
+    ),
     _text("CpuLimit", "The processor time for all its processes together, in cores or percent: 1.5 or 150%."),
     _number("OpenFilesLimit", 8, 1 << 30, "How many files each of its processes may have open."),
-    _text(READINESS_CHECK, f"The resource is online only once this passes: {_CHECK_FORMS}."),
-    _text(LIVENESS_CHECK, f"The program is restarted when this no longer passes: {_CHECK_FORMS}."),
-    _number("CheckInterval", 100, HOUR_MS, f"Milliseconds between two attempts. If unset: {checks.INTERVAL_MS}."),
-    _number("CheckTimeout", 100, HOUR_MS, f"Milliseconds after which an attempt fails. If unset: {checks.TIMEOUT_MS}."),
+    _text(READINESS_CHECK, f"The resource is online only once this passes: {_CHECK_FORMS}.", syntax="command"),
+    _text(LIVENESS_CHECK, f"The program is restarted when this no longer passes: {_CHECK_FORMS}.", syntax="command"),
+    _number(
+        "CheckInterval", 100, HOUR_MS, f"Milliseconds between two attempts. If unset: {checks.INTERVAL_MS}.", unit="ms"
+    ),
+    _number(
+        "CheckTimeout",
+        100,
+        HOUR_MS,
+        f"Milliseconds after which an attempt fails. If unset: {checks.TIMEOUT_MS}.",
+        unit="ms",
+    ),
     _number("CheckFailures", 1, 1_000, f"Consecutive failed attempts that fail a check. If unset: {checks.FAILURES}."),
-    _number("StartTimeout", 1, 86_400, "Seconds in which the checks must first pass. If unset: PendingTimeout."),
-    PropertyInfo(name=FILES, kind="M", doc="Files written before each start; 256 KiB at most, with the secret ones."),
-    PropertyInfo(name=SECRET_FILES, kind="M", secret=True, doc="Like ConfigFiles, but secret, and with mode 0600."),
-    PropertyInfo(name=RELOAD_REQUEST, kind="D", doc="Counts the reloads. Set automatically."),
+    _number(
+        "StartTimeout", 1, 86_400, "Seconds in which the checks must first pass. If unset: PendingTimeout.", unit="s"
+    ),
+    PropertyInfo(
+        name=FILES, kind="M", doc="Files written before each start; 256 KiB at most, with the secret ones.", level=3
+    ),
+    PropertyInfo(
+        name=SECRET_FILES, kind="M", secret=True, doc="Like ConfigFiles, but secret, and with mode 0600.", level=3
+    ),
+    PropertyInfo(name=RELOAD_REQUEST, kind="D", doc="Counts the reloads. Set automatically.", state="runtime", level=3),
 )
 
 

@@ -76,12 +76,17 @@ class Container(ServerType):
                 required=True,
                 doc="The image. It must be present on every possible owner; it is never pulled.",
             ),
-            PropertyInfo(name="CommandLine", kind="S", default="", doc="Replaces the image's default command."),
+            PropertyInfo(
+                name="CommandLine", kind="S", default="", doc="Replaces the image's default command.", syntax="command"
+            ),
             PropertyInfo(
                 name="Volumes",
                 kind="M",
                 default=(),
                 doc="Each DIRECTORY:TARGET[:ro]. A relative directory is on the disk on which the resource depends.",
+                syntax="text",
+                item_start="[^:]+:",
+                comma_after=":.*:",
             ),
             PropertyInfo(name="Environment", kind="M", default=(), secret=True, doc="Each NAME=VALUE."),
             PropertyInfo(
@@ -96,11 +101,19 @@ class Container(ServerType):
                 kind="S",
                 default="",
                 doc="A command that is run in the container and must succeed.",
+                syntax="command",
             ),
             PropertyInfo(
-                name="StopTimeout", kind="D", default=10, maximum=3_600, doc="Seconds before the container is killed."
+                name="StopTimeout",
+                kind="D",
+                default=10,
+                maximum=3_600,
+                doc="Seconds before the container is killed.",
+                unit="s",
             ),
-            PropertyInfo(name="Options", kind="S", default="", doc="Further options of podman create."),
+            PropertyInfo(
+                name="Options", kind="S", default="", doc="Further options of podman create.", syntax="command"
+            ),
             *settings.SHARED_PROPERTIES,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),

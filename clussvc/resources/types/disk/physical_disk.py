@@ -25,6 +25,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.sdk.space import SpaceWatch
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -99,6 +100,7 @@ class PhysicalDisk(ResourceType):
                 kind="S",
                 default="",
                 doc="The UUID of the file system, which identifies the disk. Set by the first online.",
+                state="learned",
             ),
             PropertyInfo(
                 name="Passphrase",
@@ -112,6 +114,7 @@ class PhysicalDisk(ResourceType):
         resource_class="Storage",
         claims=(ExclusiveClaim(kind="disk", properties=("Disk", "Signature")),),
         version=2,
+        capabilities=(Capability.INFRASTRUCTURE, Capability.RESERVES_DISK),
     )
     suspension_limits: ClassVar[str] = (
         "Only XFS, or ext4 in a partition, a file or a logical volume (VG/LV). Not on LUKS, DRBD or software RAID, or"

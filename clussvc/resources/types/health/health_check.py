@@ -11,9 +11,10 @@ import itertools
 import threading
 import time
 from collections.abc import Mapping, Sequence
-from typing import ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.check_policy import HEALTH_CHECK, INTERVAL_MS, needs_trial
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
@@ -43,8 +44,8 @@ PROGRESS_S: Final = 0.25
 SERVICE_TYPES: Final = ("Generic Application", "Container", "Generic Service", "Generic Script", "OCF Agent")
 
 
-def _number(name: str, default: int | None, minimum: int, maximum: int, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="D", default=default, minimum=minimum, maximum=maximum, doc=doc)
+def _number(name: str, default: int | None, minimum: int, maximum: int, doc: str, **traits: Any) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="D", default=default, minimum=minimum, maximum=maximum, doc=doc, **traits)
 
 
 def _text(name: str, default: str, doc: str) -> PropertyInfo:
@@ -65,9 +66,19 @@ class HealthCheck(ResourceType):
                 required=True,
                 doc="The command line, HOST:PORT, URL, IP addresses, process name, systemd unit or network interface. "
                 "For bgp: all, ipv4 or ipv6.",
+                syntax="command",
             ),
-            _number("Interval", INTERVAL_MS, 100, HOUR_MS, "Milliseconds between the starts of two attempts."),
-            _number("Timeout", 2_000, 100, HOUR_MS, "Milliseconds after which an attempt is ended and has failed."),
+            _number(
+                "Interval", INTERVAL_MS, 100, HOUR_MS, "Milliseconds between the starts of two attempts.", unit="ms"
+            ),
+            _number(
+                "Timeout",
+                2_000,
+                100,
+                HOUR_MS,
+                "Milliseconds after which an attempt is ended and has failed.",
+                unit="ms",
+            ),
             _number("Fall", 2, 1, 1_000, "Consecutive failed attempts after which the check fails."),
             _number("Rise", 2, 1, 1_000, "Consecutive successful attempts after which a failed check is online."),
             _number(
@@ -77,6 +88,7 @@ class HealthCheck(ResourceType):
                 HOUR_MS,
                 "Milliseconds for which a start waits for the first success before failures count. "
                 f"If unset: {START_PERIOD_MS}, or 0 in a parallel group if it depends on no program or service.",
+                unit="ms",
             ),
             _number("Invert", 0, 0, 1, "1: the check passes while its condition is false."),
             _text("User", "", "For command: USER or USER:GROUP; empty: root."),
@@ -88,6 +100,8 @@ class HealthCheck(ResourceType):
             _number("VerifyCertificate", 1, 0, 1, "For http: 0 accepts any certificate."),
         ),
         version=2,
+        capabilities=(Capability.CHECK,),
+        reloadable=True,
     )
     processes_only = True
 

@@ -23,7 +23,6 @@ from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import (
     addresses,
     data_directory,
@@ -86,21 +85,30 @@ class MessageQueuing(ServerType):
             PropertyInfo(
                 name="Password", kind="S", required=True, secret=True, doc="The initial password of that account."
             ),
-            PropertyInfo(name="Settings", kind="M", default=(), doc="Further lines of rabbitmq.conf."),
+            PropertyInfo(
+                name="Settings", kind="M", default=(), doc="Further lines of rabbitmq.conf.", syntax="settings"
+            ),
             PropertyInfo(
                 name="FailIfFull",
                 kind="D",
                 default=0,
                 maximum=1,
                 doc="If the broker refuses messages for lack of disk space or memory: 1 is a failure, 0 a warning.",
+                reloadable=True,
             ),
             PropertyInfo(
                 name="Version",
                 kind="S",
                 doc="The release series of the data, for checks on other nodes. Set at each online.",
+                reloadable=True,
+                state="runtime",
             ),
             PropertyInfo(
-                name="DisabledFeatureFlags", kind="M", doc="The flags to enable before an upgrade. Set automatically."
+                name="DisabledFeatureFlags",
+                kind="M",
+                doc="The flags to enable before an upgrade. Set automatically.",
+                reloadable=True,
+                state="runtime",
             ),
         ),
         required_dependencies=("IP Address",),
@@ -238,10 +246,6 @@ class MessageQueuing(ServerType):
         # A node of an earlier release would refuse to start a resource with these properties.
         if self.resource.level >= RECORDS_FROM_LEVEL and (value or self.resource.properties.get(name)):
             self.resource.properties[name] = value
-
-    def reload(self, changed: Sequence[str]) -> bool:
-        """Apply FailIfFull at once. All other changes take effect at the next start."""
-        return not needing_restart(MessageQueuing.info.name, changed)
 
     def offline(self) -> None:
         """Stop the broker first, because it needs its helper processes until it exits."""

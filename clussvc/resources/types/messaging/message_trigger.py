@@ -36,6 +36,7 @@ class MessageTrigger(ServerType):
                 required=True,
                 doc="The program; no shell is run. If it fails, the message goes to QUEUE.failed. If it is "
                 "interrupted, the message is redelivered with MESSAGE_REDELIVERED=1.",
+                syntax="command",
             ),
             PropertyInfo(name="User", kind="S", default="nobody", doc="The user that runs the program."),
             PropertyInfo(
@@ -44,6 +45,7 @@ class MessageTrigger(ServerType):
                 default=600,
                 minimum=1,
                 doc="Seconds after which the program is killed and counts as failed.",
+                unit="s",
             ),
             PropertyInfo(name="Account", kind="S", default="admin", doc="The account at the broker."),
             PropertyInfo(name="Password", kind="S", required=True, secret=True, doc="The password of the account."),

@@ -21,8 +21,8 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import LocalCopy, Resource, text_property
 from clussvc.resources.types.config_check import Trial
@@ -59,13 +59,28 @@ class MirroredDisk(PhysicalDisk):
             PropertyInfo(name="Of", kind="S", required=True, doc="The name of its Mirror Replica resource."),
             PropertyInfo(name="FileSystem", kind="S", default="ext4", doc="ext4 or xfs. The first online creates it."),
             *(each for each in PhysicalDisk.info.private if each.name in _AS_PHYSICAL_DISK),
-            PropertyInfo(name="Verify", kind="S", default="", doc="The last request to compare the two disks."),
-            PropertyInfo(name="Verified", kind="S", default="", doc="That request, and the bytes that differed."),
+            PropertyInfo(
+                name="Verify",
+                kind="S",
+                default="",
+                doc="The last request to compare the two disks.",
+                reloadable=True,
+                state="runtime",
+            ),
+            PropertyInfo(
+                name="Verified",
+                kind="S",
+                default="",
+                doc="That request, and the bytes that differed.",
+                reloadable=True,
+                state="runtime",
+            ),
         ),
         looks_alive_interval_ms=1_000,
         resource_class="Storage",
         claims=(ExclusiveClaim(kind="disk", properties=("Signature",)),),
         leads="Of",
+        stands_for=DISK_KIND,
     )
     suspension_limits: ClassVar[str] = "DRBD must give up its role before the other node can mount the disk."
 
@@ -155,10 +170,6 @@ class MirroredDisk(PhysicalDisk):
             if (done := run_with_progress(self.resource, (*MKFS[kind], disk), disk)).status:
                 raise ClusterError("no-file-system", f"{kind} cannot be created on {disk}: {done.output}")
         return disk, recognise(disk, self._run)
-
-    def reload(self, changed: Sequence[str]) -> bool:
-        """Accept a request for a verification, which the mirror's thread carries out."""
-        return not needing_restart(self.info.name, changed)
 
     # --- health checks ------------------------------------------------------------------------------------------------
 

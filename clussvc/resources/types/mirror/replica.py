@@ -17,7 +17,6 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.mirrors import FIRST_PORT, MIRROR_REPLICA
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.mirror import settings
@@ -47,12 +46,14 @@ class MirrorReplica(ResourceType):
                 minimum=1024,
                 maximum=65535,
                 doc="The TCP port of the replication link. The device is /dev/drbdPORT.",
+                reloadable=False,
             ),
             PropertyInfo(
                 name="MirrorId",
                 kind="S",
                 required=True,
                 doc="8 hexadecimal digits that mark the disks of this mirror. A disk with another mark is refused.",
+                reloadable=False,
             ),
             PropertyInfo(
                 name="Secret",
@@ -68,6 +69,7 @@ class MirrorReplica(ResourceType):
                 minimum=1,
                 maximum=30,
                 doc="Seconds without an answer on the replication link until the owner continues alone.",
+                unit="s",
             ),
             PropertyInfo(
                 name="ResyncRateMB",
@@ -76,6 +78,7 @@ class MirrorReplica(ResourceType):
                 minimum=1,
                 maximum=4096,
                 doc="The highest speed of a resynchronisation or verification, in MiB per second.",
+                unit="MiB",
             ),
         ),
         resource_class="Storage",
@@ -83,6 +86,7 @@ class MirrorReplica(ResourceType):
             ExclusiveClaim(kind="disk", properties=("Disks", "MirrorId")),
             ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),
         ),
+        reloadable=True,
     )
     suspension_limits: ClassVar[str] = "DRBD writes to the disk by itself."
 
@@ -127,7 +131,7 @@ class MirrorReplica(ResourceType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply another disk, address, secret, timeout or rate. All but the rate interrupt the link."""
-        if self._mirror is None or needing_restart(self.info.name, changed):
+        if self._mirror is None or self.info.needing_restart(changed):
             return False
         self.check_again()
         self._mirror.wanted = self._settings()

@@ -52,7 +52,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS, ExclusiveClaim
 from clussvc.resources.cloud.settings import cloud_settings
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
@@ -97,6 +96,8 @@ RESET_CONNECTIONS_PROPERTY: Final = PropertyInfo(
     kind="D",
     maximum=1,
     doc="1: after a failover, reset the former owner's TCP connections (tickle ACKs). If unset or 0, clients time out.",
+    reloadable=True,
+    level=2,
 )
 CLAIMS: Final = (ExclusiveClaim(kind="address", properties=("Address",)),)
 
@@ -230,10 +231,6 @@ class AddressType(ResourceType):
                 f"old sockets of {address} cannot be discarded ({error.strerror}), so some NFS clients may hang for"
                 " minutes; the kernel needs CONFIG_INET_DIAG_DESTROY and version 6.0 or later"
             )
-
-    def reload(self, changed: Sequence[str]) -> bool:
-        """Accept a change of ResetConnections, which the cluster service reads by itself."""
-        return not needing_restart(self.info.name, changed)
 
     def offline(self) -> None:
         """Remove the address."""

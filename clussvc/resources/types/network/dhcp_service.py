@@ -19,7 +19,6 @@ from typing import Any, ClassVar, Final
 from clussvc.linux.files import write_atomically
 from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk import apparmor
 from clussvc.resources.sdk.paths import data_directory, on_disk, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, items
@@ -46,20 +45,27 @@ class DHCPService(ServerType):
                 kind="M",
                 required=True,
                 doc=f"Each a network, its ranges, and options by Kea's names, which may be repeated: {EXAMPLE_SCOPE}.",
+                syntax="settings",
+                item_start=r"[0-9.]+/[0-9]+(\s+[0-9]|\s+[\w-]+=|$)",
             ),
             PropertyInfo(name="Reservations", kind="M", default=(), doc="Each HARDWARE-ADDRESS=ADDRESS."),
-            PropertyInfo(name="LeaseTime", kind="D", default=86_400, minimum=10, doc="The lease time in seconds."),
+            PropertyInfo(
+                name="LeaseTime", kind="D", default=86_400, minimum=10, doc="The lease time in seconds.", unit="s"
+            ),
             PropertyInfo(
                 name="DatabasePath",
                 kind="S",
                 default="dhcp",
                 doc="The lease directory: absolute, or relative to the mount point of the disk on which the "
                 "resource depends.",
+                reloadable=False,
+                syntax="path",
             ),
             PropertyInfo(name="Settings", kind="S", default="", doc="Further members of Kea's Dhcp4 object, as JSON."),
         ),
         required_dependencies=("IP Address",),
         version=2,
+        reloadable=True,
     )
     processes_only = True
     programs: ClassVar[Mapping[str, str]] = {"kea-dhcp4": "kea-dhcp4-server", "chattr": "e2fsprogs"}
@@ -110,7 +116,7 @@ class DHCPService(ServerType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply new scopes and reservations at once, if Kea accepts them."""
-        if needing_restart(DHCPService.info.name, changed):
+        if DHCPService.info.needing_restart(changed):
             return False
         configuration = self._configuration()
         self._command("config-test", configuration)

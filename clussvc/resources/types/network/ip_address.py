@@ -20,6 +20,7 @@ from clussvc.linux.net.interface_choice import InterfaceChoice
 from clussvc.linux.net.ipv4_claim import Ipv4Claim
 from clussvc.linux.net.rtnetlink import Link
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, check_cloud_settings
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, text_property
@@ -60,6 +61,12 @@ class IPAddress(AddressType):
         resource_class="Network",
         claims=CLAIMS,
         version=2,
+        capabilities=(
+            Capability.FLOATING_ADDRESS,
+            Capability.INFRASTRUCTURE,
+            Capability.QUICK_RELEASE,
+            Capability.NEEDS_PEERS,
+        ),
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -54,12 +54,19 @@ HOST_PROCESS: Final = "clussvc.balancer.main"
 
 
 def _nlb_property(
-    name: str, kind: PropertyKind, doc: str, *, required: bool = False, minimum: int = 0, maximum: int = DWORD_MAX
+    name: str,
+    kind: PropertyKind,
+    doc: str,
+    *,
+    required: bool = False,
+    minimum: int = 0,
+    maximum: int = DWORD_MAX,
+    **traits: Any,
 ) -> PropertyInfo:
     """Declare a parameter of an NLB cluster, with the default that the NLB parameter parser uses."""
     default = None if required else CLUSTER_DEFAULTS[name]
     return PropertyInfo(
-        name=name, kind=kind, doc=doc, required=required, default=default, minimum=minimum, maximum=maximum
+        name=name, kind=kind, doc=doc, required=required, default=default, minimum=minimum, maximum=maximum, **traits
     )
 
 
@@ -109,7 +116,12 @@ class NetworkLoadBalancing(ResourceType):
                 required=True,
             ),
             _nlb_property(
-                "AliveMsgPeriod", "D", "Milliseconds between two heartbeats of a host.", minimum=10, maximum=10_000
+                "AliveMsgPeriod",
+                "D",
+                "Milliseconds between two heartbeats of a host.",
+                minimum=10,
+                maximum=10_000,
+                unit="ms",
             ),
             _nlb_property(
                 "AliveMsgTolerance",
@@ -127,6 +139,7 @@ class NetworkLoadBalancing(ResourceType):
                 "Seconds after which a closing connection is forgotten.",
                 minimum=1,
                 maximum=86_400,
+                unit="s",
             ),
             _nlb_property(
                 "IPSecConnectionTimeout",
@@ -134,6 +147,7 @@ class NetworkLoadBalancing(ResourceType):
                 "Seconds after which an idle IPsec session is forgotten.",
                 minimum=1,
                 maximum=604_800,
+                unit="s",
             ),
             _nlb_property(
                 "TeamID",
@@ -166,12 +180,14 @@ class NetworkLoadBalancing(ResourceType):
                 default=0,
                 maximum=86_400,
                 doc="Seconds that going offline waits for open connections. Unless it is set, a planned stop waits 5.",
+                unit="s",
             ),
             PropertyInfo(
                 name="HostStates",
                 kind="M",
                 default=(),
                 doc="The states set with nlb: NODE stop, NODE drain RULE, ... Use nlb to change them.",
+                state="commanded",
             ),
         ),
         resource_class="Network",

@@ -25,9 +25,9 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ADDRESS_TYPE, ExclusiveClaim
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.dns_records import VirtualServer, check_names, parse_server, parse_tsig_key
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import on_disk, private_run_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
@@ -64,8 +64,16 @@ class NetworkName(ResourceType):
         name="Network Name",
         description="The name of a virtual server, in the DNS and for the programs of its group.",
         private=(
-            PropertyInfo(name="Name", kind="S", required=True, doc="The name without a domain, such as FS1."),
-            PropertyInfo(name="DnsSuffix", kind="S", default="", doc="The domain of the name, such as example.com."),
+            PropertyInfo(
+                name="Name", kind="S", required=True, doc="The name without a domain, such as FS1.", reloadable=False
+            ),
+            PropertyInfo(
+                name="DnsSuffix",
+                kind="S",
+                default="",
+                doc="The domain of the name, such as example.com.",
+                reloadable=False,
+            ),
             PropertyInfo(
                 name="DnsServers",
                 kind="M",
@@ -85,6 +93,7 @@ class NetworkName(ResourceType):
                 maximum=1,
                 doc="1: sign updates with the keys in Keytab (GSS-TSIG), as Active Directory requires. Without "
                 "DnsServers, the domain's servers are looked up in the DNS.",
+                level=2,
             ),
             PropertyInfo(
                 name="RequireDNS",
@@ -101,6 +110,7 @@ class NetworkName(ResourceType):
                 maximum=604_800,
                 doc="The time to live of the records, in seconds. The default is 20 instead if the name depends on "
                 "alternative addresses or a Node Address.",
+                unit="s",
             ),
             PropertyInfo(
                 name="RegisterAllProvidersIP",
@@ -123,6 +133,8 @@ class NetworkName(ResourceType):
                 default=(),
                 doc="Services to publish, such as '_postgresql._tcp 5432', optionally followed by attributes "
                 "such as 'path=/shop'.",
+                syntax="settings",
+                item_start=r"_\S+\._",
             ),
             PropertyInfo(
                 name="Keytab",
@@ -144,6 +156,8 @@ class NetworkName(ResourceType):
         resource_class="Network",
         claims=(ExclusiveClaim(kind="name", properties=("Name", "Aliases")),),
         version=5,
+        capabilities=(Capability.PUBLISHES_ADDRESSES, Capability.INFRASTRUCTURE, Capability.QUICK_RELEASE),
+        reloadable=True,
     )
 
     def __init__(self, resource: Resource) -> None:
@@ -230,7 +244,7 @@ class NetworkName(ResourceType):
 
         A change that would keep the name from coming online on the next node is rejected.
         """
-        if needing_restart(NetworkName.info.name, changed):
+        if NetworkName.info.needing_restart(changed):
             self._check_next_name()
             return False
         outcome: queue.SimpleQueue[ClusterError | None] = queue.SimpleQueue()

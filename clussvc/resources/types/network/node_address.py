@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from clussvc.model.resources.resource_type import NODE_ADDRESS
+from clussvc.model.resources.traits import ADDRESS_KIND, Capability
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import ResourceType
 
@@ -20,6 +21,8 @@ class NodeAddress(ResourceType):
         name=NODE_ADDRESS,
         description="The owner's own address on the first client network, in place of a floating IP Address.",
         resource_class="Network",
+        capabilities=(Capability.OWNER_ADDRESS, Capability.INFRASTRUCTURE),
+        stands_for=ADDRESS_KIND,
     )
     processes_only: ClassVar[bool] = True
 

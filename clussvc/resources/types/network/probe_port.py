@@ -42,6 +42,7 @@ PROBE_PORT_PROPERTY: Final = PropertyInfo(
     kind="D",
     maximum=65_535,
     doc="A TCP port that answers the probes of a load balancer while the group serves. If unset or 0, there is none.",
+    level=2,
 )
 
 _REQUEST_LINE_END: Final = re.compile(rb" HTTP/1\.[01](?=\r?\n)")

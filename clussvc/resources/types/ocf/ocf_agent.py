@@ -32,6 +32,7 @@ from clussvc.model.resources.ocf_agents import (
 )
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import ADOPTS, STILL_RUNNING, Finished, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
@@ -106,15 +107,21 @@ class OcfAgent(ResourceType):
                 name=POSITION_COMMAND,
                 kind="S",
                 doc="A shell command that prints the replication position of an instance, to verify planned moves.",
+                syntax="command",
             ),
-            PropertyInfo(name=START_DELAY, kind="D", doc="Milliseconds after a start in which monitor is not run."),
+            PropertyInfo(
+                name=START_DELAY, kind="D", doc="Milliseconds after a start in which monitor is not run.", unit="ms"
+            ),
             *(
-                PropertyInfo(name=name, kind="D", doc=f"Milliseconds that the agent's {action} action may take.")
+                PropertyInfo(
+                    name=name, kind="D", doc=f"Milliseconds that the agent's {action} action may take.", unit="ms"
+                )
                 for action, name in TIMEOUTS.items()
             ),
         ),
         extensible=True,
         version=3,
+        capabilities=(Capability.RUNS_ANY_PROGRAM,),
     )
     suspension_limits = "An agent may change anything on its node, and OCF has no action that suspends it."
     runs_foreign_code: ClassVar[bool] = True

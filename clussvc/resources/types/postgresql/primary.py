@@ -29,7 +29,7 @@ from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
-from clussvc.resources.reloading import needing_restart
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.sdk.switchover import Demotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
@@ -77,6 +77,7 @@ class PostgreSQLPrimary(ResourceType):
                 maximum=1,
                 doc="1: create a database if there has been no primary yet and this node has no data; it then "
                 "becomes 0.",
+                state="one-shot",
             ),
             PropertyInfo(
                 name="Asynchronous",
@@ -84,12 +85,14 @@ class PostgreSQLPrimary(ResourceType):
                 default=0,
                 maximum=1,
                 doc="1: commits wait for no replica, and a failover loses the newest ones.",
+                reloadable=True,
             ),
             PropertyInfo(
                 name="Timeline",
                 kind="D",
                 default=1,
                 doc="The timeline of the data at their first promotion. Set automatically.",
+                state="runtime",
             ),
             *MODE_PROPERTIES,
         ),
@@ -97,6 +100,7 @@ class PostgreSQLPrimary(ResourceType):
         is_alive_interval_ms=10_000,
         leads="Of",
         version=4,
+        capabilities=(Capability.NEEDS_PEERS,),
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "It is resumed only together with the replica that it has promoted."
@@ -120,10 +124,6 @@ class PostgreSQLPrimary(ResourceType):
         """Refuse durability modes that contradict each other."""
         names = [name for name in ("SynchronousCount", "Strict") if values.get(name) and values.get("Asynchronous")]
         return [f"{name} needs synchronous replication; set either {name}=0 or Asynchronous=0" for name in names]
-
-    def reload(self, changed: Sequence[str]) -> bool:
-        """Accept a new durability mode, which the sync standby manager reads at its next poll."""
-        return not needing_restart(self.info.name, changed)
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""

@@ -6,13 +6,11 @@ stopped, is delayed, or exceeds a limit of its lag. The resource starts nothing.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import ClassVar, Final
 
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.figures import Figures
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType
@@ -44,27 +42,44 @@ class PostgreSQLReader(ResourceType):
         description="Keeps an address for readers on a node whose PostgreSQL Replica is streaming or is the primary.",
         private=(
             PropertyInfo(
-                name="Folder", kind="S", required=True, doc="The Folder of the replica, which needs Readable=1."
+                name="Folder",
+                kind="S",
+                required=True,
+                doc="The Folder of the replica, which needs Readable=1.",
+                reloadable=False,
             ),
             PropertyInfo(
-                name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The Port of the replica."
+                name="Port",
+                kind="D",
+                default=5432,
+                minimum=1,
+                maximum=65_535,
+                doc="The Port of the replica.",
+                reloadable=False,
             ),
-            PropertyInfo(name="User", kind="S", default="postgres", doc="The User of the replica."),
+            PropertyInfo(name="User", kind="S", default="postgres", doc="The User of the replica.", reloadable=False),
             PropertyInfo(
                 name="MaxReceiveLag",
                 kind="D",
                 doc="The limit of the receive lag in milliseconds; 0 for none.",
+                unit="ms",
             ),
-            PropertyInfo(name="MaxReceiveLagMB", kind="D", doc="The limit of the receive lag in MB; 0 for none."),
+            PropertyInfo(
+                name="MaxReceiveLagMB", kind="D", doc="The limit of the receive lag in MB; 0 for none.", unit="MiB"
+            ),
             PropertyInfo(
                 name="MaxReplayLag",
                 kind="D",
                 doc="The limit of the replay lag in milliseconds, by default 30000; 0 for none.",
+                unit="ms",
             ),
-            PropertyInfo(name="MaxReplayLagMB", kind="D", doc="The limit of the replay lag in MB; 0 for none."),
+            PropertyInfo(
+                name="MaxReplayLagMB", kind="D", doc="The limit of the replay lag in MB; 0 for none.", unit="MiB"
+            ),
         ),
         looks_alive_interval_ms=1_000,
         version=3,
+        reloadable=True,
     )
     processes_only: ClassVar[bool] = True
 
@@ -83,10 +98,6 @@ class PostgreSQLReader(ResourceType):
 
     def offline(self) -> None:
         """Do nothing. The replica keeps running."""
-
-    def reload(self, changed: Sequence[str]) -> bool:
-        """Accept changed limits, which the next check reads."""
-        return not needing_restart(PostgreSQLReader.info.name, changed)
 
     def looks_alive(self) -> bool:
         """Check that the local server answers, and is the primary or streams within the limits."""

@@ -23,9 +23,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.resources.traits import Capability
 from clussvc.model.security.access_lists import Opening
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.property_bag import PropertyBag
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
@@ -101,6 +101,7 @@ class PostgreSQLReplica(ResourceType):
                 kind="S",
                 required=True,
                 doc="A directory on every node, for this database alone. The data are in its subdirectory data.",
+                reloadable=False,
             ),
             PropertyInfo(
                 name="LeaderAddress",
@@ -114,9 +115,15 @@ class PostgreSQLReplica(ResourceType):
                 secret=True,
                 doc="The password with which replicas connect to the primary.",
             ),
-            PropertyInfo(name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The TCP port."),
             PropertyInfo(
-                name="User", kind="S", default="postgres", doc="The user that runs the server and owns the directory."
+                name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The TCP port.", reloadable=False
+            ),
+            PropertyInfo(
+                name="User",
+                kind="S",
+                default="postgres",
+                doc="The user that runs the server and owns the directory.",
+                reloadable=False,
             ),
             PropertyInfo(
                 name="Settings",
@@ -124,12 +131,15 @@ class PostgreSQLReplica(ResourceType):
                 default=(),
                 doc="Each NAME=VALUE, for all replicas; overrides their postgresql.conf. Standbys restart if "
                 "necessary.",
+                syntax="settings",
             ),
             PropertyInfo(
                 name="Access",
                 kind="M",
                 default=(),
                 doc="Lines as in pg_hba.conf, for all replicas; they precede each replica's own.",
+                syntax="text",
+                item_start=r"(local|host\w*|include\w*)\s|#",
             ),
             PropertyInfo(name="Readable", kind="D", default=0, maximum=1, doc="1: standbys accept read-only clients."),
             PropertyInfo(
@@ -140,6 +150,8 @@ class PostgreSQLReplica(ResourceType):
                 maximum=10_000_000,
                 doc="MB of WAL that each server retains for absent replicas. A replica that needs more takes a "
                 "new base backup.",
+                unit="MiB",
+                reloadable=False,
             ),
             PropertyInfo(
                 name="ProgramFolder",
@@ -147,12 +159,14 @@ class PostgreSQLReplica(ResourceType):
                 default="",
                 doc=f"The directory of postgres and its tools. If empty, it is found in {data.INSTALL_ROOT} by "
                 "the version of the data.",
+                reloadable=False,
             ),
             PropertyInfo(
                 name="Discard",
                 kind="S",
                 doc="The code from the error message of a failed replica. It discards exactly the data that the "
                 "message names.",
+                state="runtime",
             ),
             LOG_FILE,
             PropertyInfo(name="State.Adoption", kind="S", doc="The progress of an adoption. Set automatically."),
@@ -162,6 +176,8 @@ class PostgreSQLReplica(ResourceType):
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
         version=5,
+        capabilities=(Capability.NEEDS_PEERS,),
+        reloadable=True,
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "Not while it is being restarted, rewound or replaced by a base backup."
@@ -299,7 +315,7 @@ class PostgreSQLReplica(ResourceType):
         self._prepare()
         if self._process and not self._is_repairing and (rejected := self._process.configure(names)):
             raise ClusterError("bad-property", "; ".join(rejected))
-        return not needing_restart(PostgreSQLReplica.info.name, changed)
+        return not PostgreSQLReplica.info.needing_restart(changed)
 
     def suspend(self) -> None:
         """Refuse a suspension in the middle of a restart or repair."""

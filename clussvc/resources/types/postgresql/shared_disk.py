@@ -32,7 +32,6 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.listening import require_free, require_listening
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -97,9 +96,22 @@ class PostgreSQL(ResourceType):
                 kind="S",
                 default="fast",
                 doc="fast: clients are disconnected. smart: first they may finish. immediate: the next start recovers.",
+                reloadable=True,
             ),
-            PropertyInfo(name="HealthQuery", kind="S", default="select 1", doc="The health check query, run as User."),
-            PropertyInfo(name="HealthDatabase", kind="S", default="postgres", doc="The database for the health check."),
+            PropertyInfo(
+                name="HealthQuery",
+                kind="S",
+                default="select 1",
+                doc="The health check query, run as User.",
+                reloadable=True,
+            ),
+            PropertyInfo(
+                name="HealthDatabase",
+                kind="S",
+                default="postgres",
+                doc="The database for the health check.",
+                reloadable=True,
+            ),
             PropertyInfo(
                 name="ProgramFolder",
                 kind="S",
@@ -112,6 +124,8 @@ class PostgreSQL(ResourceType):
                 kind="S",
                 default="",
                 doc="The major version of the data, for checks on other nodes. Set at each online.",
+                reloadable=True,
+                state="runtime",
             ),
             PropertyInfo(
                 name="Initialize",
@@ -120,6 +134,8 @@ class PostgreSQL(ResourceType):
                 maximum=1,
                 doc="1: create a database at the next online if the data directory is missing or empty; it then "
                 "becomes 0.",
+                reloadable=True,
+                state="one-shot",
             ),
             LOG_FILE,
         ),
@@ -283,7 +299,7 @@ class PostgreSQL(ResourceType):
                 raise ClusterError(
                     "bad-property", f"HealthQuery fails: {done.output.partition('LOCATION:')[0].strip()}"
                 )
-        return not needing_restart(PostgreSQL.info.name, changed)
+        return not PostgreSQL.info.needing_restart(changed)
 
     def looks_alive(self) -> bool:
         """Check that the server runs and its postmaster.pid shows it as ready."""

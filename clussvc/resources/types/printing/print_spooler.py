@@ -52,6 +52,7 @@ class PrintSpooler(ServerType):
                 default="spool",
                 doc="The directory for all of its data: absolute, or relative to the mount point of the disk on "
                 "which the resource depends.",
+                syntax="path",
             ),
             PropertyInfo(name="Port", kind="D", default=631, minimum=1, maximum=65_535, doc="The TCP port."),
             PropertyInfo(
@@ -63,8 +64,9 @@ class PrintSpooler(ServerType):
                 default=160,
                 maximum=3_600,
                 doc="Seconds that a move waits for jobs that are printing. After that they restart.",
+                unit="s",
             ),
-            PropertyInfo(name="Settings", kind="M", default=(), doc="Further lines of cupsd.conf."),
+            PropertyInfo(name="Settings", kind="M", default=(), doc="Further lines of cupsd.conf.", syntax="text"),
         ),
         required_dependencies=("IP Address",),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),

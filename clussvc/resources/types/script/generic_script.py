@@ -31,6 +31,7 @@ from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
+from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.resources.sdk import paths
 from clussvc.resources.sdk.errors import CallAborted
@@ -181,6 +182,7 @@ class GenericScript(ResourceType):
         ),
         extensible=True,
         version=2,
+        capabilities=(Capability.QUICK_RELEASE, Capability.RUNS_ANY_PROGRAM),
     )
     suspension_limits = (
         "The script must declare SUSPENDABLE = True, unless it has no offline, terminate or demote and uses no threads."

@@ -24,6 +24,7 @@ from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import config_check
@@ -53,7 +54,11 @@ class GenericService(ResourceType):
         private=(
             PropertyInfo(name="ServiceName", kind="S", required=True, doc="The unit or init script, without its path."),
             PropertyInfo(
-                name="StartupParameters", kind="S", default="", doc="Further arguments to the init script's start."
+                name="StartupParameters",
+                kind="S",
+                default="",
+                doc="Further arguments to the init script's start.",
+                syntax="command",
             ),
             PropertyInfo(
                 name="InitScriptFolder",
@@ -70,6 +75,7 @@ class GenericService(ResourceType):
             ),
         ),
         version=2,
+        capabilities=(Capability.RUNS_ANY_PROGRAM,),
     )
     suspension_limits = (
         "It must be a systemd service without ExecStopPost, OnFailure, WatchdogSec or RuntimeMaxSec that no socket,"

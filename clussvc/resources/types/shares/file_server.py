@@ -18,7 +18,6 @@ from typing import Any, ClassVar, Final
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import domains
 from clussvc.model.security.access_lists import Opening
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import ResourceTypeInfo
@@ -53,6 +52,7 @@ class FileServer(ResourceType):
         description="The SMB server (Samba) of one virtual name and address, for the File Shares that depend on it.",
         private=(STATE_DIRECTORY, *domains.PROPERTIES, *SERVER_PROPERTIES),
         version=2,
+        fixed_ports=(445,),
     )
     processes_only: ClassVar[bool] = True
 
@@ -95,7 +95,7 @@ class FileServer(ResourceType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply EncryptData, and the Settings that Samba can reload."""
-        if self._server is None or needing_restart(FileServer.info.name, changed):
+        if self._server is None or FileServer.info.needing_restart(changed):
             return False
         return server_options.reload(self._server, self.resource)
 

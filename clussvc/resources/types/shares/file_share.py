@@ -19,7 +19,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.access_lists import Opening
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
@@ -67,13 +66,18 @@ class FileShare(ResourceType):
         description="A directory that is shared over SMB.",
         private=(
             PropertyInfo(
-                name="ShareName", kind="S", required=True, doc="The name of the share. A trailing $ hides it."
+                name="ShareName",
+                kind="S",
+                required=True,
+                doc="The name of the share. A trailing $ hides it.",
+                reloadable=False,
             ),
             PropertyInfo(
                 name="Path",
                 kind="S",
                 required=True,
                 doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
+                reloadable=False,
             ),
             PropertyInfo(name="Remark", kind="S", default="", doc="A comment that clients show beside the name."),
             PropertyInfo(name="MaxUsers", kind="D", default=0, doc="The maximum number of connections; 0: unlimited."),
@@ -117,6 +121,8 @@ class FileShare(ResourceType):
             *SHARE_PROPERTIES,
         ),
         version=2,
+        fixed_ports=(445,),
+        reloadable=True,
     )
     processes_only: ClassVar[bool] = True
     forks_directly: ClassVar[bool] = False
@@ -268,7 +274,7 @@ class FileShare(ResourceType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply all changes online, except those of the name and the paths."""
-        if needing_restart(FileShare.info.name, changed):
+        if FileShare.info.needing_restart(changed):
             return False
         # The same change may have given the server its Domain, which a running share does not see yet.
         if unknown := _unknown_accounts(self._values(), in_domain=self._in_domain() or None):

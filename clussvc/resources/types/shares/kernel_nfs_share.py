@@ -79,6 +79,7 @@ class KernelNFSShare(ResourceType):
                 minimum=10,
                 maximum=180,
                 doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait.",
+                unit="s",
             ),
             STATE_DIRECTORY,
             PropertyInfo(
@@ -88,10 +89,12 @@ class KernelNFSShare(ResourceType):
                 name="Clients",
                 kind="S",
                 doc="CLIENT(OPTIONS) ... as in /etc/exports, without Kerberos. It replaces Access and AllowRootAccess.",
+                level=2,
             ),
             MANAGE_GROUPS,
         ),
         version=3,
+        fixed_ports=(2049,),
     )
     suspension_limits: ClassVar[str] = "Its server runs in kernel threads, which cannot be frozen."
 

@@ -32,7 +32,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.security.access_lists import Opening
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.paths import addresses, on_disk, private_run_directory
 from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS
 from clussvc.resources.sdk.server_checks import missing_directory
@@ -88,6 +87,8 @@ class NFSShare(ResourceType):
         description="Directories that NFS clients mount from the address of the group (NFS-Ganesha).",
         private=PROPERTIES,
         version=3,
+        fixed_ports=(2049,),
+        reloadable=True,
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = (
@@ -220,7 +221,7 @@ class NFSShare(ResourceType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply changed directories and access rights online."""
-        if self._server is None or needing_restart(NFSShare.info.name, changed):
+        if self._server is None or NFSShare.info.needing_restart(changed):
             return False
         exports = self._assign(self._available_shares())
         if any(not each.name for each in set(exports) ^ set(self._exports)):

@@ -57,6 +57,7 @@ STATE_DIRECTORY: Final = PropertyInfo(
     default=".samba",
     doc="The directory for passwords and the server's identity. It must move with the group, so keep it on the "
     "group's disk.",
+    reloadable=False,
 )
 IMPLICIT: Final = "implicit"
 SOCKET_PATH_MAX: Final = 107

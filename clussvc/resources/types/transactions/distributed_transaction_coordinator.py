@@ -42,6 +42,7 @@ class DistributedTransactionCoordinator(ServerType):
                 secret=True,
                 doc="Each NAME=postgresql://USER:PASSWORD@HOST/DATABASE, as the user that prepares transactions "
                 "or a superuser.",
+                syntax="settings",
             ),
             PropertyInfo(
                 name="Token",
@@ -65,6 +66,7 @@ class DistributedTransactionCoordinator(ServerType):
                 minimum=1,
                 maximum=86_400,
                 doc="Seconds after which an uncommitted transaction is aborted.",
+                unit="s",
             ),
         ),
         required_dependencies=("IP Address",),

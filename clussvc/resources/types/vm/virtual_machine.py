@@ -27,7 +27,6 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.resources.reloading import needing_restart
 from clussvc.resources.sdk.foreign_processes import having_open
 from clussvc.resources.sdk.paths import on_disk, private_run_directory
 from clussvc.resources.sdk.server import ServerType, Values, items
@@ -73,8 +72,9 @@ class VirtualMachine(ServerType):
                 required=True,
                 doc="Devices or files, raw or named *.qcow2, that all nodes can access. They may instead be on a "
                 "Physical Disk on which the resource depends; a move then shuts the guest down.",
+                syntax="path",
             ),
-            PropertyInfo(name="MemoryMB", kind="D", default=1024, minimum=8, doc="The guest's memory."),
+            PropertyInfo(name="MemoryMB", kind="D", default=1024, minimum=8, doc="The guest's memory.", unit="MiB"),
             PropertyInfo(
                 name="Processors", kind="D", default=1, minimum=1, maximum=1024, doc="The guest's number of processors."
             ),
@@ -90,26 +90,41 @@ class VirtualMachine(ServerType):
                 kind="S",
                 default="",
                 doc="QEMU's machine type. Set automatically, so that it stays the same with a newer QEMU.",
+                state="learned",
             ),
-            PropertyInfo(name="Options", kind="S", default="", doc="Further options of QEMU, such as -cpu or -vnc."),
-            PropertyInfo(name="Probe", kind="S", default="", doc="ADDRESS:PORT at which the guest must listen."),
+            PropertyInfo(
+                name="Options",
+                kind="S",
+                default="",
+                doc="Further options of QEMU, such as -cpu or -vnc.",
+                syntax="command",
+            ),
+            PropertyInfo(
+                name="Probe", kind="S", default="", doc="ADDRESS:PORT at which the guest must listen.", reloadable=True
+            ),
             # No default is declared, because nodes of release 0.2.0 would refuse it as an unknown property.
             PropertyInfo(
                 name="ProbeTimeout",
                 kind="D",
                 doc=f"Seconds for which Probe may fail before the guest is restarted; {PROBE_TIMEOUT_S} if not set.",
+                unit="s",
+                reloadable=True,
             ),
             PropertyInfo(
                 name="ShutdownTimeout",
                 kind="D",
                 default=120,
                 doc="Seconds between the shutdown request and powering the guest off.",
+                unit="s",
+                reloadable=True,
             ),
             PropertyInfo(
                 name="MigrationTimeout",
                 kind="D",
                 default=600,
                 doc="Seconds after which a live migration is cancelled and the guest shut down; 0: never migrate.",
+                unit="s",
+                reloadable=True,
             ),
             PropertyInfo(
                 name="MigrationPort",
@@ -117,6 +132,7 @@ class VirtualMachine(ServerType):
                 default=0,
                 maximum=65_535,
                 doc="The port for live migration, for firewalls; 0: any.",
+                reloadable=True,
             ),
             PropertyInfo(
                 name=HANDSHAKE_PROPERTY,
@@ -124,6 +140,8 @@ class VirtualMachine(ServerType):
                 default="",
                 secret=True,
                 doc="Set automatically during a live migration.",
+                reloadable=True,
+                state="runtime",
             ),
         ),
         claims=(ExclusiveClaim(kind="disk", properties=("Disks",)),),
@@ -347,10 +365,6 @@ class VirtualMachine(ServerType):
     @property
     def _probe_failure(self) -> str:
         return f"the guest did not answer at {self.text('Probe')} for {self._probe_timeout_s} s (ProbeTimeout)"
-
-    def reload(self, changed: Sequence[str]) -> bool:
-        """Apply the probe and the timeouts at once. Hardware changes take effect at the next boot."""
-        return not needing_restart(VirtualMachine.info.name, changed)
 
     @classmethod
     def suspension_obstacle(cls, values: Values) -> str:

@@ -19,6 +19,7 @@ from typing import Any, ClassVar, Final
 from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ADDRESS_TYPE
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.sdk.server import Values
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import Provider, Resource, ResourceType
@@ -42,6 +43,7 @@ class BgpRoute(ResourceType):
         name="BGP Route",
         description="Announces the addresses on which it depends through the BGP Speaker, while its group serves.",
         required_dependencies=(ADDRESS_TYPE,),
+        capabilities=(Capability.ATTRACTS_CLIENTS,),
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -11,7 +11,7 @@ import pwd
 import time
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address, ip_network
-from typing import ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from clussvc.linux.files import write_atomically
 from clussvc.linux.net import rtnetlink
@@ -33,8 +33,8 @@ DOWN_S: Final = 5.0
 """A session that has been down for this long is reported. A new one takes a second or two."""
 
 
-def _number(name: str, default: int, minimum: int, maximum: int, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="D", default=default, minimum=minimum, maximum=maximum, doc=doc)
+def _number(name: str, default: int, minimum: int, maximum: int, doc: str, **traits: Any) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="D", default=default, minimum=minimum, maximum=maximum, doc=doc, **traits)
 
 
 class BgpSpeaker(ServerType):
@@ -53,11 +53,12 @@ class BgpSpeaker(ServerType):
             PropertyInfo(name="LocalAS", kind="D", required=True, minimum=1, doc="The AS number of the nodes."),
             PropertyInfo(name="PeerAS", kind="D", default=0, doc="The AS number of the routers. 0: any but LocalAS."),
             PropertyInfo(name="Password", kind="S", default="", secret=True, doc="The TCP MD5 password, if any."),
-            _number("BfdInterval", 100, 0, 10_000, "Milliseconds between BFD packets. 0 turns BFD off."),
+            _number("BfdInterval", 100, 0, 10_000, "Milliseconds between BFD packets. 0 turns BFD off.", unit="ms"),
             _number("BfdMultiplier", 3, 2, 255, "The number of lost BFD packets that ends a session."),
-            _number("HoldTime", 9, 3, 65_535, "Seconds of silence that end a BGP session without BFD."),
+            _number("HoldTime", 9, 3, 65_535, "Seconds of silence that end a BGP session without BFD.", unit="s"),
         ),
         looks_alive_interval_ms=2_000,
+        reloadable=True,
     )
     programs: ClassVar[Mapping[str, str]] = {"bird": "bird2"}
     processes_only = True

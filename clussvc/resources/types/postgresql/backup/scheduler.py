@@ -7,7 +7,7 @@ import os
 import signal
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from typing import ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -36,8 +36,8 @@ LOG: Final = "backup.log"
 LOG_TAIL_BYTES: Final = 16_384
 
 
-def _text(name: str, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="S", doc=doc)
+def _text(name: str, doc: str, **traits: Any) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="S", doc=doc, **traits)
 
 
 class BackupWorker(Worker):
@@ -45,13 +45,26 @@ class BackupWorker(Worker):
 
     properties: ClassVar[tuple[PropertyInfo, ...]] = (
         _text("BackupStanza", "The pgBackRest stanza. If it is set, the primary archives WAL and takes backups."),
-        PropertyInfo(name="BackupOptions", kind="M", doc="Each NAME=VALUE: pgBackRest options, such as repo1-path."),
-        PropertyInfo(name="BackupSecrets", kind="M", secret=True, doc="Each NAME=VALUE: secret pgBackRest options."),
+        PropertyInfo(
+            name="BackupOptions",
+            kind="M",
+            doc="Each NAME=VALUE: pgBackRest options, such as repo1-path.",
+            syntax="settings",
+        ),
+        PropertyInfo(
+            name="BackupSecrets",
+            kind="M",
+            secret=True,
+            doc="Each NAME=VALUE: secret pgBackRest options.",
+            syntax="settings",
+        ),
         _text("BackupFullSchedule", "When full backups are due, as in a crontab, or never. Default: Sundays at 01:00."),
         _text("BackupIncrementalSchedule", "When incremental backups are due, or never. Default: daily at 01:00."),
         _text("BackupTimeZone", "The time zone of the backup schedules. Default: UTC."),
-        _text("BackupCommand", "A shell command that takes a backup with another tool than pgBackRest."),
-        _text("BackupArchiveCommand", "The archive_command of that tool."),
+        _text(
+            "BackupCommand", "A shell command that takes a backup with another tool than pgBackRest.", syntax="command"
+        ),
+        _text("BackupArchiveCommand", "The archive_command of that tool.", syntax="command"),
     )
 
     def __init__(self, server: LocalServer) -> None:

@@ -13,6 +13,7 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
@@ -55,6 +56,7 @@ class PgBouncerControl(ResourceType):
                 minimum=100,
                 maximum=600_000,
                 doc="Milliseconds for which a move waits for open transactions.",
+                unit="ms",
             ),
             PropertyInfo(
                 name="PauseTimeout",
@@ -63,9 +65,12 @@ class PgBouncerControl(ResourceType):
                 minimum=1_000,
                 maximum=3_600_000,
                 doc="Milliseconds after which a pause is ended, even if there is no primary.",
+                unit="ms",
             ),
         ),
         looks_alive_interval_ms=1_000,
+        capabilities=(Capability.NEEDS_REPLICAS,),
+        reloadable=True,
     )
     processes_only: ClassVar[bool] = True
 

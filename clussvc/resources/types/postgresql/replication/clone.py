@@ -64,6 +64,7 @@ class CloneWorker(Worker):
             kind="D",
             maximum=1024,
             doc="MB per second at which a new replica is built. 0 means no limit.",
+            unit="MiB",
         ),
         PropertyInfo(
             name="WalFolder",

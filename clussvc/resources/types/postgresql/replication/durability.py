@@ -18,18 +18,21 @@ MODE_PROPERTIES: Final = (
         kind="D",
         maximum=63,
         doc="A commit waits for any this many replicas (quorum commit). 0: it waits for all that are in sync.",
+        reloadable=True,
     ),
     PropertyInfo(
         name="Strict",
         kind="D",
         maximum=1,
         doc="1: commits block while there is no replica, or fewer than SynchronousCount.",
+        reloadable=True,
     ),
     PropertyInfo(
         name="SameSiteOnly",
         kind="D",
         maximum=1,
         doc="1: commits wait only for replicas in the primary's site. The others are not promoted automatically.",
+        reloadable=True,
     ),
     PropertyInfo(
         name="MaxLagMB",
@@ -37,6 +40,8 @@ MODE_PROPERTIES: Final = (
         minimum=1,
         maximum=10_000_000,
         doc="A replica that lags by more (default 16) does not get in sync. With Asynchronous=1, it also drops out.",
+        unit="MiB",
+        reloadable=True,
     ),
 )
 """Properties of the primary resource."""

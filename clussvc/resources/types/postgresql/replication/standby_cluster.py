@@ -84,13 +84,16 @@ class StandbyClusterWorker(Worker):
             kind="D",
             maximum=1,
             doc="1: a standby cluster, which follows Source or SourceStanza. 'cluster postgresql promote' ends that.",
+            state="one-shot",
         ),
         PropertyInfo(name="Source", kind="S", doc="The external primary, as host=HOST,HOST port=PORT user=USER."),
         PropertyInfo(name="SourcePassword", kind="S", secret=True, doc="The password of the user in Source."),
         PropertyInfo(name="SourceSlot", kind="S", doc="If NAME, each node uses the slot NAME_node on the source."),
         PropertyInfo(name="SourceStanza", kind="S", doc="The pgBackRest stanza of the source, which is only read."),
-        PropertyInfo(name="SourceOptions", kind="M", doc="Like BackupOptions, for SourceStanza."),
-        PropertyInfo(name="SourceSecrets", kind="M", secret=True, doc="Like BackupSecrets, for SourceStanza."),
+        PropertyInfo(name="SourceOptions", kind="M", doc="Like BackupOptions, for SourceStanza.", syntax="settings"),
+        PropertyInfo(
+            name="SourceSecrets", kind="M", secret=True, doc="Like BackupSecrets, for SourceStanza.", syntax="settings"
+        ),
     )
     interval_s = 2.0
 

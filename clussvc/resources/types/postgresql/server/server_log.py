@@ -18,6 +18,7 @@ LOG_FILE: Final = PropertyInfo(
     kind="S",
     doc="The server log on each node, such as /var/log/postgresql/postgresql-SQL.log. If empty, only its last part is "
     "kept, in the monitor's run directory.",
+    reloadable=False,
 )
 TAIL_BYTES: Final = 4_096
 _APPEND: Final = 'umask 027; exec "$@" >>"$0" 2>&1'

@@ -26,12 +26,14 @@ MANAGE_GROUPS: Final = PropertyInfo(
     kind="D",
     maximum=1,
     doc="1: the node looks up the groups of a user, because a client sends at most 16. It must know every user.",
+    level=2,
 )
 STATE_DIRECTORY: Final = PropertyInfo(
     name="StateFolder",
     kind="S",
     default=".nfs",
     doc="The directory for lock recovery records. It must move with the group, so keep it on the group's disk.",
+    reloadable=False,
 )
 
 

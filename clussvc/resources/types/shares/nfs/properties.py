@@ -31,7 +31,13 @@ PROPERTIES: Final = (
         required=True,
         doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
     ),
-    PropertyInfo(name="FurtherShares", kind="M", default=(), doc="Further exports of the same server, each NAME=PATH."),
+    PropertyInfo(
+        name="FurtherShares",
+        kind="M",
+        default=(),
+        doc="Further exports of the same server, each NAME=PATH.",
+        syntax="text",
+    ),
     PropertyInfo(
         name="Access",
         kind="M",
@@ -47,6 +53,8 @@ PROPERTIES: Final = (
         maximum=180,
         doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait; 0: "
         "locks are lost.",
+        unit="s",
+        reloadable=False,
     ),
     STATE_DIRECTORY,
     PropertyInfo(
@@ -54,9 +62,17 @@ PROPERTIES: Final = (
         kind="M",
         doc="Rights per share, each NAME CLIENT(OPTIONS) ... as in /etc/exports. They replace Access and "
         "AllowRootAccess for that share.",
+        level=2,
+        syntax="text",
+        item_start=r"[\w./-]+\s",
+        comma_after=r"\([^)]*$",
     ),
     PropertyInfo(
-        name="Versions", kind="M", doc="The NFS versions: 3, 4 or both. If not set, 4, which includes 4.1 and 4.2."
+        name="Versions",
+        kind="M",
+        doc="The NFS versions: 3, 4 or both. If not set, 4, which includes 4.1 and 4.2.",
+        reloadable=False,
+        level=2,
     ),
     PropertyInfo(
         name="Version3Locks",
@@ -64,25 +80,46 @@ PROPERTIES: Final = (
         maximum=1,
         doc="0: version 3 clients get no locks, and the grace period can end early. If not set, they get locks unless "
         "GracePeriod is 0.",
+        reloadable=False,
+        level=2,
     ),
     PropertyInfo(
         name="SecurityFlavors",
         kind="M",
         doc="How clients may authenticate: any of sys, krb5, krb5i, krb5p and none. If not set, sys.",
+        level=2,
     ),
     PropertyInfo(
         name="Keytab",
         kind="S",
         doc="The file with the Kerberos keys of nfs/NAME, on the group's disk. A krb5.conf beside it is used.",
+        reloadable=False,
+        level=2,
     ),
     PropertyInfo(
         name="IdmapDomain",
         kind="S",
         doc="The NFSv4 domain of the user names that Kerberos clients send. If not set, the realm in lower case.",
+        reloadable=False,
+        level=2,
     ),
     MANAGE_GROUPS,
-    PropertyInfo(name="Settings", kind="M", doc="Further parameters of Ganesha, each BLOCK.Name=Value."),
-    PropertyInfo(name="ShareSettings", kind="M", doc="Further parameters of an export, each SHARE:Name=Value."),
+    PropertyInfo(
+        name="Settings",
+        kind="M",
+        doc="Further parameters of Ganesha, each BLOCK.Name=Value.",
+        reloadable=False,
+        level=2,
+        syntax="settings",
+    ),
+    PropertyInfo(
+        name="ShareSettings",
+        kind="M",
+        doc="Further parameters of an export, each SHARE:Name=Value.",
+        level=2,
+        syntax="settings",
+        item_start=r"[\w./-]+:\w+\s*=",
+    ),
 )
 
 

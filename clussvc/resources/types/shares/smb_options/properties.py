@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Final
+from typing import Any, Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import samba_settings
@@ -13,24 +13,50 @@ from clussvc.resources.type_info import PropertyInfo
 Values = Mapping[str, PropertyValue]
 
 
-def _switch(name: str, doc: str) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="D", maximum=1, doc=doc)
+def _switch(name: str, doc: str, **traits: Any) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="D", maximum=1, doc=doc, **traits)
 
 
 SERVER_PROPERTIES: Final = (
-    _switch("EncryptData", "1: all sessions must be encrypted, which needs SMB 3 and excludes guests."),
-    _switch("MacClients", "1: all shares offer Apple's SMB extensions and alternate data streams."),
-    PropertyInfo(name="Settings", kind="M", doc="Further lines of the global section of smb.conf, as NAME = VALUE."),
+    _switch(
+        "EncryptData",
+        "1: all sessions must be encrypted, which needs SMB 3 and excludes guests.",
+        reloadable=True,
+        level=2,
+    ),
+    _switch("MacClients", "1: all shares offer Apple's SMB extensions and alternate data streams.", level=2),
+    PropertyInfo(
+        name="Settings",
+        kind="M",
+        doc="Further lines of the global section of smb.conf, as NAME = VALUE.",
+        reloadable=True,
+        level=2,
+        syntax="settings",
+        item_start=f"{samba_settings.NAME_PATTERN}=",
+    ),
 )
 SHARE_PROPERTIES: Final = (
-    _switch("WriteThrough", "1 or unset: a write is on the disk before it is acknowledged. 0: a crash can lose it."),
-    _switch("WindowsAcls", "1: files keep NTFS-style ACLs, with deny entries and inheritance."),
-    _switch("Streams", "1: files can have alternate data streams, up to the size of an extended attribute."),
-    _switch("ShadowCopies", "1: clients see the snapshots in the file system's .snapshots as previous versions."),
-    _switch("MacClients", "1: Apple's SMB extensions and streams. With several shares, set it on the File Server."),
-    _switch("Guest", "1: clients without an account get the rights that Security gives to Everyone."),
-    _switch("EncryptData", "1: access to this share must be encrypted, which needs SMB 3."),
-    PropertyInfo(name="Settings", kind="M", doc="Further lines of the share's section of smb.conf, as NAME = VALUE."),
+    _switch(
+        "WriteThrough", "1 or unset: a write is on the disk before it is acknowledged. 0: a crash can lose it.", level=2
+    ),
+    _switch("WindowsAcls", "1: files keep NTFS-style ACLs, with deny entries and inheritance.", level=2),
+    _switch("Streams", "1: files can have alternate data streams, up to the size of an extended attribute.", level=2),
+    _switch(
+        "ShadowCopies", "1: clients see the snapshots in the file system's .snapshots as previous versions.", level=2
+    ),
+    _switch(
+        "MacClients", "1: Apple's SMB extensions and streams. With several shares, set it on the File Server.", level=2
+    ),
+    _switch("Guest", "1: clients without an account get the rights that Security gives to Everyone.", level=2),
+    _switch("EncryptData", "1: access to this share must be encrypted, which needs SMB 3.", level=2),
+    PropertyInfo(
+        name="Settings",
+        kind="M",
+        doc="Further lines of the share's section of smb.conf, as NAME = VALUE.",
+        level=2,
+        syntax="settings",
+        item_start=f"{samba_settings.NAME_PATTERN}=",
+    ),
 )
 
 
