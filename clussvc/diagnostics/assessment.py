@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from clussvc.diagnostics.model import NO_HISTORY, Health, History, Problem, Situation, worst
 from clussvc.diagnostics.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.diagnostics.rules.sources import find_problems
+from clussvc.diagnostics.snapshot import NO_HISTORY, History, Snapshot
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState
 from clussvc.model.view import LiveView
@@ -34,8 +35,8 @@ class Assessment:
         self.config = config = observed(config, view)
         self.view = view
         self.is_current = is_current(view)
-        self.situation = Situation(config=config, view=view, now_ms=now_ms, history=history)
-        self.problems = find_problems(self.situation)
+        self.snapshot = Snapshot(config=config, view=view, now_ms=now_ms, history=history)
+        self.problems = find_problems(self.snapshot)
         self.replications = replications(config, figures if self.is_current else NO_FIGURES)
         self._badly_linked = {node for cut in find_cuts(config.nodes, view.links) for node in cut.suspects}
         self._by_group: dict[str, list[Problem]] = {}

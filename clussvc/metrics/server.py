@@ -23,7 +23,6 @@ from prometheus_client import generate_latest
 from prometheus_client.core import Metric
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.model import Health
 from clussvc.diagnostics.resilience import ResilienceCache
 from clussvc.diagnostics.status.databases import database_nodes
 from clussvc.http_server import PLAIN_TEXT, HttpServer, Limits, Request, Response
@@ -36,6 +35,7 @@ from clussvc.metrics.nlb import local_host_statuses
 from clussvc.metrics.status import public_report
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.problems import Health
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess

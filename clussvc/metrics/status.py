@@ -13,12 +13,13 @@ from typing import Any
 
 from clussvc.constraints.capacity import Usage
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.model import RESTART_PENDING, Health
+from clussvc.diagnostics.snapshot import RESTART_PENDING
 from clussvc.diagnostics.status.constraint_report import capacity_rows
 from clussvc.diagnostics.status.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space
 from clussvc.model.operations import running
 from clussvc.model.patching.runs import patch_runs
+from clussvc.model.problems import Health
 from clussvc.model.resources.deployments import in_effect
 from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.states import ResourceState

@@ -19,11 +19,11 @@ from typing import TYPE_CHECKING
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.outages import EventIndex, GroupHistory
-from clussvc.diagnostics.model import Health
 from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.outages.node import POWER_LOSS, OpenOutage
+from clussvc.model.problems import Health
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.service.workers.sign_of_life import UNCERTAINTY_MS

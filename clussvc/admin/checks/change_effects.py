@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc.diagnostics.model import restart_command
 from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE, address_mismatches
+from clussvc.diagnostics.snapshot import restart_command
 from clussvc.diagnostics.validate.share_overlaps import state_findings
 from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.global_update.result import with_resources

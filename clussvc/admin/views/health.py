@@ -30,4 +30,4 @@ def assess_with_history(access: ClusterAccess, config: Config, group: Group | No
 
 def recent_tolerance(config: Config, found: Assessment) -> Resilience:
     """Return whether any one node can fail. In a large cluster, the analysis may be some seconds old."""
-    return tolerance_obstacle(found) or _OUTLOOK.tolerates_node_failure(config, now_ms=found.situation.now_ms)
+    return tolerance_obstacle(found) or _OUTLOOK.tolerates_node_failure(config, now_ms=found.snapshot.now_ms)

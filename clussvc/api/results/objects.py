@@ -4,8 +4,8 @@ from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
 from clussvc.diagnostics.explain.placement import Explanation
-from clussvc.diagnostics.model import Problem
 from clussvc.groups.planning.rolling_restart import RestartStep
+from clussvc.model.problems import Problem
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 
 Value = int | str | list[str]

@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain.placement import explain_group
-from clussvc.diagnostics.model import Problem
 from clussvc.diagnostics.resilience import problems_after, second_failure_problems
 from clussvc.diagnostics.rules.replication import stale_replicas
 from clussvc.global_update.instances import resource_instances
@@ -23,6 +22,7 @@ from clussvc.groups.planning.sites import site_obstacle
 from clussvc.groups.readiness import unresolved_failures
 from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project
 from clussvc.model.config import Config, Group, Node, Resource, failback_window_open
+from clussvc.model.problems import Problem
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
@@ -54,7 +54,7 @@ def describe_resource(found: Assessment, resource: Resource) -> Iterator[str]:
 
 
 def _describe_stop(found: Assessment, name: str, resources: Sequence[Resource]) -> str:
-    by = found.situation.history.stopped_by(resources)
+    by = found.snapshot.history.stopped_by(resources)
     return f"{name} is set to offline{f'; it was stopped {by}' if by else ''}."
 
 
@@ -81,15 +81,15 @@ def describe_group_problems(found: Assessment, group: Group) -> Iterator[str]:
     config = found.config
     steps = {each.next_step for each in found.problems_of(group)}
     if any(each.code in _LACKS_REPLICAS for each in found.problems_of(group)):
-        further = dict.fromkeys(step for _, step in stale_replicas(found.situation, group).values())
+        further = dict.fromkeys(step for _, step in stale_replicas(found.snapshot, group).values())
         yield from (f"  {step}" for step in further if step not in steps)
     for each in config.instances_of(group.id) if found.is_wanted(group) and config.instances_of(group.id) else [group]:
         if not found.is_wanted(each) and (resources := list(config.resources_of(each.id))):
             yield f"{_describe_stop(found, each.name, resources)} To start it: {command('group', 'start', each.name)}"
     for node in (node for node in config.nodes.values() if not node.paused and group.id in node.drained):
-        yield from describe_delayed_returns(config, node, found.situation.now_ms, group.id)
+        yield from describe_delayed_returns(config, node, found.snapshot.now_ms, group.id)
     if group.owned is not None and group.move is None and better_owners(config, group):
-        yield from _describe_failback(found.config, group, found.situation.now_ms)
+        yield from _describe_failback(found.config, group, found.snapshot.now_ms)
 
 
 def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[str]:
@@ -144,14 +144,14 @@ def describe_placement(
     found: Assessment, group: Group, node: Node, checks: Mapping[str, Sequence[str]]
 ) -> Iterator[str]:
     """Explain why the group is not on that node. ``checks`` has the problems of each node that was checked just now."""
-    explained = explain_group(found.config, group.id, now_ms=found.situation.now_ms)
+    explained = explain_group(found.config, group.id, now_ms=found.snapshot.now_ms)
     problems = checks.get(node.name, ())
     yield from problems
     if problems and (passed := [name for name, own in checks.items() if not own]):
         yield f"Compare it with {' or '.join(passed[:3])}, where the checks pass."
     failures = [each for each in found.problems_of(group) if each.node == node.name and each.operation]
     yield from describe_problems(failures)
-    if stale := stale_replicas(found.situation, group).get(node.id):
+    if stale := stale_replicas(found.snapshot, group).get(node.id):
         yield from (f"{node.name} cannot take {group.name}: {stale[0]}.", f"  {stale[1]}")
         return
     for each in explained.candidates:

@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.diagnostics.history.causes import likely_cause
 from clussvc.diagnostics.history.operations import related_names
-from clussvc.diagnostics.model import History, SuspectedChange
+from clussvc.diagnostics.snapshot import History, SuspectedChange
 from clussvc.global_update.object_values import PRIVATE
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.monitor_messages import PropertyValue

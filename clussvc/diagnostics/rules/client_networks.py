@@ -4,21 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.diagnostics.model import Health, Problem, Situation
 from clussvc.diagnostics.observed import is_current
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.networks import network_of
 from clussvc.membership.connectivity import interface_states, no_problems_reported
+from clussvc.model.problems import Health, Problem
 from clussvc.model.states import InterfaceState, ResourceState
 from clussvc.model.suggestions import advice
 
 
-def client_network_problems(situation: Situation) -> Iterator[Problem]:
+def client_network_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the groups that clients cannot reach, or may not reach, although their addresses are online.
 
     If the fault cannot be located, the group is only degraded, because it may be the other node that is cut off.
     """
-    config = situation.config
-    if not is_current(situation.view) or no_problems_reported(config):
+    config = snapshot.config
+    if not is_current(snapshot.view) or no_problems_reported(config):
         return
     states = {network.id: interface_states(config, network) for network in config.all_networks}
     online = (each for each in config.resources.values() if each.state is ResourceState.ONLINE)

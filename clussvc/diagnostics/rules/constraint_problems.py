@@ -9,21 +9,22 @@ from clussvc.constraints.availability import Availability, availability, may_be_
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
-from clussvc.diagnostics.model import Health, Problem, Situation
 from clussvc.diagnostics.observed import is_current
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
+from clussvc.model.problems import Health, Problem
 from clussvc.model.states import StartWait
 from clussvc.model.suggestions import advice
 
 _REBALANCE = advice("Once another node is available, preview the moves with:", "rebalance", {"dry-run": True})
 
 
-def waiting_problem(situation: Situation, group: Group) -> Problem | None:
+def waiting_problem(snapshot: Snapshot, group: Group) -> Problem | None:
     """Explain a group that should be online and waits for a constraint, or return None if it does not."""
-    config = situation.config
-    wait = wait_of(config, group, situation.now_ms)
+    config = snapshot.config
+    wait = wait_of(config, group, snapshot.now_ms)
     if wait is None:
         return None
     problem = partial(
@@ -57,10 +58,10 @@ def _step_to_start(config: Config, group: Group) -> str:
     return advice(f"It starts by itself once a node qualifies.{room} See:", "explain", name=group.name)
 
 
-def constraint_problems(situation: Situation) -> Iterator[Problem]:
+def constraint_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report constraints that running groups break, and those that an offline group could never meet."""
-    config = situation.config
-    if not is_current(situation.view):
+    config = snapshot.config
+    if not is_current(snapshot.view):
         return
     usage, empty = Usage(config), Usage(config)
     sharing: dict[tuple[NodeId, str], list[Group]] = {}
@@ -83,10 +84,10 @@ def constraint_problems(situation: Situation) -> Iterator[Problem]:
     yield from _exceeded_limits(config, usage)
 
 
-def ineffective_constraints(situation: Situation) -> Iterator[Problem]:
+def ineffective_constraints(snapshot: Snapshot) -> Iterator[Problem]:
     """Report constraints that have no effect: a use that no node limits, and a check that is not running."""
-    config = situation.config
-    for group in config.groups.values() if is_current(situation.view) else ():
+    config = snapshot.config
+    for group in config.groups.values() if is_current(snapshot.view) else ():
         if group.instance_of is not None or not (group.uses or group.soft_local_dependencies):
             continue
         if reason := unlimited_uses(config, group):

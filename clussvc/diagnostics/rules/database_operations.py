@@ -7,9 +7,9 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc.diagnostics.model import Health, Problem
 from clussvc.model.config import Config
 from clussvc.model.operations import Lock, Operation
+from clussvc.model.problems import Health, Problem
 from clussvc.model.suggestions import command
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish, is_rollback, verb_of
 

@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.diagnostics.snapshot import Snapshot
+from clussvc.model.problems import Health, Problem
 from clussvc.model.states import HealthFault
 from clussvc.model.voting.missing_votes import joined
 
 
-def disk_problems(situation: Situation) -> Iterator[Problem]:
+def disk_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report each node whose data directory is full, hangs or is slow."""
-    config, disks = situation.config, situation.view.disks
+    config, disks = snapshot.config, snapshot.view.disks
     for node in config.nodes.values():
         name, fault = node.name, disks.faults.get(node.id)
         problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
-        own_error = disks.own_error if node.id == situation.view.node else ""
+        own_error = disks.own_error if node.id == snapshot.view.node else ""
         if fault is HealthFault.UNWRITABLE:
             effect = "it takes no groups"
             if disks.shortage:
@@ -43,9 +44,9 @@ def disk_problems(situation: Situation) -> Iterator[Problem]:
             )
 
 
-def waits_for_disks(situation: Situation) -> str:
+def waits_for_disks(snapshot: Snapshot) -> str:
     """Return the next step for a node that is not declared down because disks hold up the log, or an empty string."""
-    config, view = situation.config, situation.view
+    config, view = snapshot.config, snapshot.view
     if config.quorum.on_disk or config.fencing_required or view.tie:
         return ""
     if view.disks.shortage:

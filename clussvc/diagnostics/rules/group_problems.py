@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 
-from clussvc.diagnostics.model import RESTART_PENDING, Health, Problem, Situation
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
 from clussvc.diagnostics.rules.patching import patch_advice
 from clussvc.diagnostics.rules.replication import stale_replicas
+from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.diagnostics.status.suspended import describe_suspension
 from clussvc.global_update.instances import replicas_of
 from clussvc.groups.planning.drain import waits_for_resume
@@ -23,6 +22,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.operations import Lock, find_holder
+from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
 from clussvc.model.resources.failures import (
     CRASH_LOOP,
@@ -61,10 +61,10 @@ def listed_name(config: Config, group: Group) -> str:
     return group.name if group.instance_of is None else config.groups[group.instance_of].name
 
 
-def availability_problems(situation: Situation) -> Iterator[Problem]:
+def availability_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report recent failures, and why each group that should be online is not."""
-    config = situation.config
-    if not is_current(situation.view):
+    config = snapshot.config
+    if not is_current(snapshot.view):
         return
     suspects = (
         each.group
@@ -79,23 +79,23 @@ def availability_problems(situation: Situation) -> Iterator[Problem]:
         resources = list(config.resources_of(group.id))
         needed = {each.id: each for each in without_spares(config, resources)}
         found = [
-            problem if each.id in needed else replace(problem, health=Health.DEGRADED)
+            problem if each.id in needed else problem.degraded()
             for each in resources
-            for problem in _failures(situation, group, each)
+            for problem in _failures(snapshot, group, each)
         ]
         down = [each for each in needed.values() if each.persistent_state and each.state is not ResourceState.ONLINE]
         failing = any(each.health is Health.FAILED for each in found)
         if down and (not failing or group.waiting or (group.owned is None and group.move is None)):
-            found.append(_not_running(situation, group, resources, down))
+            found.append(_not_running(snapshot, group, resources, down))
         siblings = config.instances_of(group.instance_of) if group.instance_of is not None else ()
         if any(is_serving(list(config.resources_of(each.id))) for each in siblings):
-            found = [replace(each, health=Health.DEGRADED) for each in found]
+            found = [problem.degraded() for problem in found]
         yield from found
 
 
-def _failures(situation: Situation, group: Group, resource: Resource) -> Iterator[Problem]:
+def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[Problem]:
     """Yield one problem for each node on which the resource has failed, the latest first."""
-    config, name = situation.config, resource.name
+    config, name = snapshot.config, resource.name
     problem = partial(Problem, kind="resource", object=name, group=listed_name(config, group))
     if has_ignored_failure(resource):
         yield problem(
@@ -111,9 +111,9 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
             ),
         )
         return
-    records = _current_failures(situation, group, resource)
+    records = _current_failures(snapshot, group, resource)
     failing = any(not each.recovered for each in records)
-    suspect = situation.history.suspected_change(resource) if failing else None
+    suspect = snapshot.history.suspected_change(resource) if failing else None
     for record in reversed(records):
         operation, node = failed_operation(record.detail), config.node_name(record.node)
         if not failing:
@@ -165,15 +165,15 @@ def _step_after_recovery(config: Config, group: Group, resource: Resource, recor
     )
 
 
-def _current_failures(situation: Situation, group: Group, resource: Resource) -> list[NodeFailure]:
+def _current_failures(snapshot: Snapshot, group: Group, resource: Resource) -> list[NodeFailure]:
     """Return the failures from which the resource has not recovered, and those within its RestartPeriod."""
     failed = resource.state is ResourceState.FAILED
     records = [
         each
         for each in resource.failures
-        if each.node in situation.config.nodes
+        if each.node in snapshot.config.nodes
         and (resource.persistent_state or failed)
-        and (not each.recovered or situation.now_ms - each.last_ms < resource.restart_period_ms)
+        and (not each.recovered or snapshot.now_ms - each.last_ms < resource.restart_period_ms)
     ]
     restarting = resource.state is ResourceState.ONLINE_PENDING and resource.detail and not _is_waiting(resource)
     if (failed or restarting) and group.owner is not None and all(each.recovered for each in records):
@@ -187,9 +187,9 @@ def _is_waiting(resource: Resource) -> bool:
     return resource.detail.startswith(WAITING_FOR)
 
 
-def _not_running(situation: Situation, group: Group, resources: list[Resource], down: list[Resource]) -> Problem:
+def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], down: list[Resource]) -> Problem:
     """Explain a group that is not online although none of its resources is failing."""
-    config = situation.config
+    config = snapshot.config
     name, owner = group.name, "" if group.owned is None else config.node_name(group.owned)
     since_ms = min((each.since_ms for each in down if each.since_ms), default=0)
     problem = partial(
@@ -199,10 +199,10 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
     if any(each.state is ResourceState.UNKNOWN for each in down):
         summary, step = f"The state of {name} is unknown", advice("See why:", "explain", name=owner)
         cause = f"its owner {owner} is unreachable"
-        problem = partial(problem, since_ms=silent_since_ms(situation.view, group.owned, situation.now_ms))
+        problem = partial(problem, since_ms=silent_since_ms(snapshot.view, group.owned, snapshot.now_ms))
         return problem(code="owner-unreachable", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=step)
-    if group.owned is not None and (peer := situation.view.peers.get(group.owned)) and peer.released:
-        links, repair = link_obstacle(config, situation.view, group.owned) or ("", "")
+    if group.owned is not None and (peer := snapshot.view.peers.get(group.owned)) and peer.released:
+        links, repair = link_obstacle(config, snapshot.view, group.owned) or ("", "")
         return problem(
             code="owner-inactive",
             health=Health.UNKNOWN,
@@ -210,10 +210,10 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
             cause=f"{owner} is not a member at present, and has suspended or stopped its groups{links and '; '}{links}",
             next_step=f"{repair} {name} runs again when {owner} rejoins or is declared down.".lstrip(),
         )
-    if group.owned is None and (blocked := _why_no_owner(situation, group, resources)) is not None:
+    if group.owned is None and (blocked := _why_no_owner(snapshot, group, resources)) is not None:
         summary, (cause, step) = f"{name} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
-    if (waiting := waiting_problem(situation, group)) is not None:
+    if (waiting := waiting_problem(snapshot, group)) is not None:
         return waiting
     if group.owned is None or group.move is not None:
         cause = group.move.because if group.move is not None else group.released_because
@@ -238,9 +238,9 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
     return problem(code="group-starting", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=wait)
 
 
-def _why_no_owner(situation: Situation, group: Group, resources: list[Resource]) -> tuple[str, str] | None:
+def _why_no_owner(snapshot: Snapshot, group: Group, resources: list[Resource]) -> tuple[str, str] | None:
     """Return why no node takes a released group, with the next step; None if one is about to."""
-    config = situation.config
+    config = snapshot.config
     if group.move is None and group.owner is not None and (reason := maintenance_reason(config, group)):
         cause = f"it waits for {config.node_name(group.owner)}, because the {reason}"
         return cause, advice("To start it on another node:", "group start", group=group.name)
@@ -249,13 +249,13 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     may_return_to = None if waits_for_resume(config, group, resources) else group.owner
     reasons = [rejection(config, resources, node, allow_paused=node == may_return_to) for node in free]
     if all(reasons):
-        known = stale_replicas(situation, group)
+        known = stale_replicas(snapshot, group)
         for node in free:
-            if outside := running_outside(config.nodes[node], situation.view):
+            if outside := running_outside(config.nodes[node], snapshot.view):
                 known[node] = outside
         causes = [known[node][0] if node in known else reason for node, reason in zip(free, reasons, strict=True)]
         cause = "; ".join(filter(None, causes[:4])) or "every node already has an instance"
-        return cause, _step_to_get_owner(situation, resources, free)
+        return cause, _step_to_get_owner(snapshot, resources, free)
     able = [node for node, reason in zip(free, reasons, strict=True) if not reason]
     if waiting := manual_failover_wait(config, group, able):
         return waiting
@@ -264,9 +264,9 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
     return None
 
 
-def _step_to_get_owner(situation: Situation, resources: list[Resource], free: list[NodeId]) -> str:
+def _step_to_get_owner(snapshot: Snapshot, resources: list[Resource], free: list[NodeId]) -> str:
     """Return how to give the group a node, if every node without an instance of it is rejected."""
-    config = situation.config
+    config = snapshot.config
     allowed = [
         config.nodes[node]
         for node in free
@@ -280,7 +280,7 @@ def _step_to_get_owner(situation: Situation, resources: list[Resource], free: li
     down = [each.name for each in allowed if not each.up or each.stopping]
     start = f"Start {' or '.join(down[:4])}"
     for node in allowed:
-        if outside := running_outside(node, situation.view):
+        if outside := running_outside(node, snapshot.view):
             start = outside[1]
     if down and (primary := next((each for each in resources if each.in_step), None)):
         return advice(
@@ -293,9 +293,9 @@ def _step_to_get_owner(situation: Situation, resources: list[Resource], free: li
     return f"{start}." if down else "Fix that on one of the nodes, or add a possible owner."
 
 
-def suspension_problems(situation: Situation) -> Iterator[Problem]:
+def suspension_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the groups that the answering node holds suspended."""
-    config, view = situation.config, situation.view
+    config, view = snapshot.config, snapshot.view
     for key, suspension in view.suspended.items():
         if (group := config.groups.get(key)) is not None:
             yield Problem(
@@ -307,7 +307,7 @@ def suspension_problems(situation: Situation) -> Iterator[Problem]:
                 node=config.node_name(view.node),
                 summary=f"{group.name} is not running on {config.node_name(view.node)}",
                 cause=describe_suspension(suspension),
-                since_ms=situation.now_ms - suspension.duration_ms,
+                since_ms=snapshot.now_ms - suspension.duration_ms,
                 next_step="It resumes when this node rejoins, unless it has run elsewhere by then.",
             )
 
@@ -318,10 +318,10 @@ def _degraded(config: Config, resource: Resource, node: str) -> partial[Problem]
     return partial(Problem, health=Health.DEGRADED, kind="resource", object=resource.name, group=group, node=node)
 
 
-def warning_problems(situation: Situation) -> Iterator[Problem]:
+def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the warnings of running resources, rejected reloads, and resources in maintenance mode."""
-    config = situation.config
-    if not is_current(situation.view):
+    config = snapshot.config
+    if not is_current(snapshot.view):
         return
     for resource in config.resources.values():
         if not (resource.warnings or resource.reload_failure or resource.maintenance):
@@ -361,10 +361,10 @@ def _serving_group(config: Config, resource: Resource) -> Group:
     return config.groups[next(primaries, resource).group]
 
 
-def restart_problems(situation: Situation) -> Iterator[Problem]:
+def restart_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the running resources whose changed properties are not in effect yet."""
-    config = situation.config
-    for resource in config.resources.values() if is_current(situation.view) else ():
+    config = snapshot.config
+    for resource in config.resources.values() if is_current(snapshot.view) else ():
         if resource.pinned:
             yield from _revision_problems(config, resource)
         if resource.warnings and resource.restart_pending:
@@ -377,7 +377,7 @@ def restart_problems(situation: Situation) -> Iterator[Problem]:
                 group=listed_name(config, group),
                 node=config.node_name(group.owned),
                 summary=f"{resource.name} has a restart pending",
-                cause=resource.restart_pending + _pending_address(situation, resource),
+                cause=resource.restart_pending + _pending_address(snapshot, resource),
                 next_step=_restart_step(config, resource),
             )
 
@@ -413,15 +413,15 @@ def _restart_step(config: Config, resource: Resource) -> str:
     return advice("", "resource restart", resource=name)
 
 
-def _pending_address(situation: Situation, resource: Resource) -> str:
-    in_use = situation.history.value_in_use(resource, "Address") if resource.awaits_restart_for("Address") else None
+def _pending_address(snapshot: Snapshot, resource: Resource) -> str:
+    in_use = snapshot.history.value_in_use(resource, "Address") if resource.awaits_restart_for("Address") else None
     return f"; it still uses {in_use} instead of {resource.private.get('Address')}" if in_use else ""
 
 
-def second_copy_problems(situation: Situation) -> Iterator[Problem]:
+def second_copy_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the resources that are also active on another node, outside the cluster."""
-    config = situation.config
-    for node in (node for node in config.nodes.values() if node.up and is_current(situation.view)):
+    config = snapshot.config
+    for node in (node for node in config.nodes.values() if node.up and is_current(snapshot.view)):
         for key, evidence in node.second_copies.items():
             resource = config.resources.get(key)
             if resource is None or config.groups[resource.group].owned == node.id:
@@ -435,10 +435,10 @@ def second_copy_problems(situation: Situation) -> Iterator[Problem]:
             )
 
 
-def readiness_problems(situation: Situation) -> Iterator[Problem]:
+def readiness_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the nodes that could not take over a resource that should be online."""
-    config = situation.config
-    if not is_current(situation.view):
+    config = snapshot.config
+    if not is_current(snapshot.view):
         return
     for node in (each for each in config.nodes.values() if each.up):
         for key, reason in node.unready.items():

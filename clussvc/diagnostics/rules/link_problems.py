@@ -7,10 +7,11 @@ from itertools import permutations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.compat.reasons import was_excluded
-from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.links.description import Cut, Traffic, describe_clone, describe_cuts, find_cuts, node_names
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.problems import Health, Problem
 from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LiveView
 
@@ -22,9 +23,9 @@ FAILED: Final = "failed"
 UNKNOWN: Final = "unknown"
 
 
-def link_problems(situation: Situation) -> Iterator[Problem]:
+def link_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the failing links between running nodes. Links of one node that fail alike share a record."""
-    nodes, view = situation.config.nodes, situation.view
+    nodes, view = snapshot.config.nodes, snapshot.view
     for cut in find_cuts(nodes, view.links):
         cause, remedy = cut.cause(nodes), cut.remedy(nodes)
         if view.node in cut.suspects and not view.heard.issuperset(cut.ends):
@@ -40,17 +41,17 @@ def link_problems(situation: Situation) -> Iterator[Problem]:
             kind="link",
             object=" - ".join(nodes[node].name for node in cut.suspects),
             node=nodes[cut.node].name if cut.peers[1:] else "",
-            summary=_summary(situation, cut),
+            summary=_summary(snapshot, cut),
             cause=cause,
-            since_ms=situation.now_ms - max(fault.duration_ms for fault in cut.faults),
+            since_ms=snapshot.now_ms - max(fault.duration_ms for fault in cut.faults),
             next_step=remedy,
         )
 
 
-def clone_problems(situation: Situation) -> Iterator[Problem]:
+def clone_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the machines that claim to be a node which is running."""
-    for node, mac in situation.view.clones.items():
-        name = situation.config.node_name(node)
+    for node, mac in snapshot.view.clones.items():
+        name = snapshot.config.node_name(node)
         yield Problem(
             code="node-cloned",
             health=Health.DEGRADED,
@@ -64,11 +65,11 @@ def clone_problems(situation: Situation) -> Iterator[Problem]:
         )
 
 
-def _summary(situation: Situation, cut: Cut) -> str:
-    names = node_names(situation.config.nodes, cut.suspects)
+def _summary(snapshot: Snapshot, cut: Cut) -> str:
+    names = node_names(snapshot.config.nodes, cut.suspects)
     if not cut.peers[1:]:
         return f"{names} have a failed link"
-    if not situation.view.running.issubset(cut.ends):
+    if not snapshot.view.running.issubset(cut.ends):
         return f"{names} has {len(cut.peers)} failed links"
     if cut.traffic is Traffic.TCP or cut.inbound == cut.outbound:
         return f"{names} has failed links to all other nodes"

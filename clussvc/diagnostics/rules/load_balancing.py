@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.diagnostics.model import Health, Problem, Situation
 from clussvc.diagnostics.observed import is_current
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
+from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
 from clussvc.nlb.farm_state import Farm, FarmProblem, farms
 
@@ -26,10 +27,10 @@ _SUMMARIES: Final = {
 CAUSES_MAX: Final = 3
 
 
-def farm_problems(situation: Situation) -> Iterator[Problem]:
+def farm_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report each farm that accepts no new clients, and each host that takes no clients."""
-    config = situation.config
-    for farm in farms(config) if is_current(situation.view) else ():
+    config = snapshot.config
+    for farm in farms(config) if is_current(snapshot.view) else ():
         resources = {each.node: each.resource for each in farm.hosts if each.resource is not None}
         if not any(each.state is ResourceState.ONLINE for each in resources.values()):
             continue  # The problems of the group explain that.

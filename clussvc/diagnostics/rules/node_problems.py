@@ -6,16 +6,17 @@ from collections.abc import Iterator
 from functools import partial
 
 from clussvc.compat.reasons import health_fault
-from clussvc.diagnostics.model import Health, Problem, Situation
 from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.disk_problems import waits_for_disks
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_obstacle, running_outside
 from clussvc.diagnostics.rules.patching import patch_advice, paused_advice
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_cause
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
 from clussvc.membership.links.working_set import PROBATION_MS_MAX
 from clussvc.model.config import Node
 from clussvc.model.maintenance_mode import maintenance_target
+from clussvc.model.problems import Health, Problem
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
@@ -24,16 +25,16 @@ from clussvc.model.voting.missing_votes import joined
 from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED
 
 
-def quorum_problems(situation: Situation) -> Iterator[Problem]:
+def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report that the answering node is not a member with quorum, or is about to lose quorum."""
-    config, view = situation.config, situation.view
+    config, view = snapshot.config, snapshot.view
     peer = lost_peer(config, view)
     if is_current(view) and view.tie and peer is not None:
         yield Problem(
             kind="cluster",
             object=config.name,
             node=config.node_name(view.node),
-            since_ms=silent_since_ms(view, peer.id, situation.now_ms),
+            since_ms=silent_since_ms(view, peer.id, snapshot.now_ms),
             code="quorum-tie",
             health=Health.DEGRADED,
             summary=f"{config.node_name(view.node)} keeps its groups running, but can change nothing",
@@ -41,16 +42,16 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
             next_step=survivor_advice(config, view, peer),
         )
     if is_current(view):
-        yield from _expiring_quorum(situation)
+        yield from _expiring_quorum(snapshot)
     else:
-        yield _not_current(situation)
+        yield _not_current(snapshot)
 
 
-def _not_current(situation: Situation) -> Problem:
-    config, view = situation.config, situation.view
+def _not_current(snapshot: Snapshot) -> Problem:
+    config, view = snapshot.config, snapshot.view
     links, repair = link_obstacle(config, view, view.node) or ("", "")
     name = config.node_name(view.node)
-    since_ms = 0 if view.outage_ms is None else situation.now_ms - view.outage_ms
+    since_ms = 0 if view.outage_ms is None else snapshot.now_ms - view.outage_ms
     problem = partial(Problem, kind="cluster", object=config.name, node=name, since_ms=since_ms)
     repair = repair and f"{repair} {name} then rejoins by itself."
     if view.holds_quorum:
@@ -92,7 +93,7 @@ def _not_current(situation: Situation) -> Problem:
                 *([view.network_fault] if view.network_fault else []),
                 tie.cause if tie else f"it has {view.votes_held} of {view.votes_needed} required votes",
                 *([links] if links else []),
-                *_describe_missing(situation, missing),
+                *_describe_missing(snapshot, missing),
                 *(["it receives nothing from any node"] if hears_nobody else []),
                 *([masked_text(device)] if device else []),
                 *([masked_text(tie_cause(view))] if view.tie else []),
@@ -102,9 +103,9 @@ def _not_current(situation: Situation) -> Problem:
     )
 
 
-def _expiring_quorum(situation: Situation) -> Iterator[Problem]:
+def _expiring_quorum(snapshot: Snapshot) -> Iterator[Problem]:
     """Report a majority that rests on the last lease from a node that has been stopped."""
-    config, view = situation.config, situation.view
+    config, view = snapshot.config, snapshot.view
     stopped = [
         node
         for key, peer in sorted(view.peers.items())
@@ -126,19 +127,19 @@ def _expiring_quorum(situation: Situation) -> Iterator[Problem]:
         health=Health.DEGRADED,
         summary=f"{name} loses quorum within {view.quorum_lease_ms / 1000:.1f} s and then runs no groups",
         cause="; ".join(
-            [f"{votes} of {view.votes_needed} required votes remain", *_describe_missing(situation, stopped)]
+            [f"{votes} of {view.votes_needed} required votes remain", *_describe_missing(snapshot, stopped)]
         ),
         next_step=_restore_quorum(stopped),
     )
 
 
-def _describe_missing(situation: Situation, missing: list[Node]) -> list[str]:
+def _describe_missing(snapshot: Snapshot, missing: list[Node]) -> list[str]:
     """Return clauses on why the answering node does not hear these nodes. Nodes with the same reason share one."""
     names: dict[str, list[str]] = {}
     for node in missing:
         if was_stopped(node):
             clause = f"{{}} {{was}} stopped{f' at {format_time(node.down_ms)}' if node.down_ms else ''}"
-        elif since_ms := silent_since_ms(situation.view, node.id, situation.now_ms):
+        elif since_ms := silent_since_ms(snapshot.view, node.id, snapshot.now_ms):
             clause = f"{{}} stopped answering at {format_time(since_ms)}"
         else:
             clause = "it cannot reach {}"
@@ -156,9 +157,9 @@ def _restore_quorum(missing: list[Node]) -> str:
     return " ".join(["Ask another node, which may have quorum.", *steps])
 
 
-def node_problems(situation: Situation) -> Iterator[Problem]:
+def node_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report nodes that are down, unreachable, unhealthy or paused."""
-    config, view = situation.config, situation.view
+    config, view = snapshot.config, snapshot.view
     if not is_current(view):
         return
     unreachable = unreachable_nodes(config, view)
@@ -166,16 +167,16 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
         name, peer = node.name, view.peers.get(node.id)
         problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
         if not node.up:
-            yield _down(situation, node)
+            yield _down(snapshot, node)
         elif node.id in unreachable:
             links, repair = link_obstacle(config, view, node.id) or ("", "")
             yield problem(
                 code="fencing-failed" if node.fence_failure else "node-unreachable",
                 summary=f"{name} {'could not be fenced' if node.fence_failure else 'is unreachable'}",
                 cause=node.fence_failure or links or "it sends no heartbeats, and has not been declared down yet",
-                since_ms=silent_since_ms(view, node.id, situation.now_ms),
+                since_ms=silent_since_ms(view, node.id, snapshot.now_ms),
                 next_step=(
-                    "" if node.fence_failure else repair * (node.id in view.running) or waits_for_disks(situation)
+                    "" if node.fence_failure else repair * (node.id in view.running) or waits_for_disks(snapshot)
                 )
                 or advice("If it stays so, power it off, then run:", "node confirm-down", {"force": True}, node=name),
             )
@@ -213,10 +214,10 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
             )
 
 
-def deletion_problems(situation: Situation) -> Iterator[Problem]:
+def deletion_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report deleted resources that a node is still stopping."""
-    config = situation.config
-    for node in sorted({each.node for each in config.deleted.values()}) if is_current(situation.view) else ():
+    config = snapshot.config
+    for node in sorted({each.node for each in config.deleted.values()}) if is_current(snapshot.view) else ():
         name, left = config.node_name(node), [each.name for each in config.deleted.values() if each.node == node]
         yield Problem(
             kind="node",
@@ -230,34 +231,34 @@ def deletion_problems(situation: Situation) -> Iterator[Problem]:
         )
 
 
-def _down(situation: Situation, node: Node) -> Problem:
+def _down(snapshot: Snapshot, node: Node) -> Problem:
     name, start, since_ms = node.name, "Start the service on it: systemctl start clussvc", node.down_ms
-    links, repair = link_obstacle(situation.config, situation.view, node.id) or ("", "")
+    links, repair = link_obstacle(snapshot.config, snapshot.view, node.id) or ("", "")
     if node.joining:
         code, summary, cause = "node-joining", "is joining", "it is not a member yet"
         step = f"Check that its firewall allows UDP and TCP port {node.port}. {start}"
-    elif situation.config.quarantined(node, situation.now_ms):
+    elif snapshot.config.quarantined(node, snapshot.now_ms):
         code, summary = "node-quarantined", f"is quarantined until {format_time(node.quarantined_until_ms)}"
         cause, step = "it failed too often", advice("Fix the cause, then run:", "node clear-quarantine", node=name)
-    elif is_excluded(node, situation.view):
+    elif is_excluded(node, snapshot.view):
         code, summary = "node-excluded", "is running, but is excluded from the cluster"
         cause = "it lacks working links to the coordinator or a majority" if links else node.down_because
         step = f"It rejoins by itself within about {PROBATION_MS_MAX // 1000} s of the repair."
         step = f"Repair its links. {step}" if links else step
-    elif outside := running_outside(node, situation.view):
+    elif outside := running_outside(node, snapshot.view):
         code, summary, cause = "node-down", "is running, but is not a member", "it cannot write its data directory"
         step = f"{outside[1]}. It then rejoins by itself."
     elif links:
         code, summary, cause, step = "node-down", "is down", links, repair
     elif was_stopped(node):
         code, summary, cause, step = "node-stopped", "is down", "its service was stopped cleanly", start
-        step = patch_advice(situation.config, node) or step
+        step = patch_advice(snapshot.config, node) or step
     else:
         code, summary, cause = "node-down", "is down", node.down_because or "no reason was recorded"
         step = advice("Check its power, network and service. For details:", "explain", name=name)
-        if heard_ms := silent_since_ms(situation.view, node.id, situation.now_ms):
+        if heard_ms := silent_since_ms(snapshot.view, node.id, snapshot.now_ms):
             since_ms = min(since_ms, heard_ms)
-        elif situation.config.follows_outage(since_ms):
+        elif snapshot.config.follows_outage(since_ms):
             since_ms = 0
     return Problem(
         code=code,
@@ -272,10 +273,10 @@ def _down(situation: Situation, node: Node) -> Problem:
     )
 
 
-def network_problems(situation: Situation) -> Iterator[Problem]:
+def network_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report interfaces that do not work on nodes that are up."""
-    config = situation.config
-    if not is_current(situation.view) or no_problems_reported(config):
+    config = snapshot.config
+    if not is_current(snapshot.view) or no_problems_reported(config):
         return
     for network in (each for each in config.all_networks if each.role):
         for node, state in interface_states(config, network).items():
@@ -293,9 +294,9 @@ def network_problems(situation: Situation) -> Iterator[Problem]:
                 )
 
 
-def maintenance_problems(situation: Situation) -> Iterator[Problem]:
+def maintenance_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report each period of maintenance mode of the cluster, a node or a group."""
-    config = situation.config
+    config = snapshot.config
     for key, until_ms in sorted(config.holds.items()):
         if (target := maintenance_target(config, key)) is None:
             continue

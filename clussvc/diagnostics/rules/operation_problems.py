@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.operations import Operation
 from clussvc.model.patching.runs import KINDS as PATCH_KINDS
+from clussvc.model.problems import Health, Problem
 from clussvc.model.suggestions import advice
 
 
-def operation_problems(situation: Situation) -> Iterator[Problem]:
+def operation_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Yield a problem for each such operation, until it is dismissed. Patch runs have their own source."""
-    config = situation.config
+    config = snapshot.config
     incomplete = (operation for operation in config.operations if operation.needs_attention)
     return (_problem(config, operation) for operation in incomplete if operation.kind not in PATCH_KINDS)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from clussvc.diagnostics.model import Health, Problem, Situation
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.patching.checks import service_obstacles
 from clussvc.groups.patching.moves import is_left_over
 from clussvc.model.config import Config, Node
@@ -15,6 +15,7 @@ from clussvc.model.operations import Operation, running
 from clussvc.model.patching.runs import due_window, patch_runs
 from clussvc.model.patching.schedule import Window
 from clussvc.model.patching.settings import patch_schedule
+from clussvc.model.problems import Health, Problem
 from clussvc.model.suggestions import advice
 
 if TYPE_CHECKING:
@@ -79,9 +80,9 @@ def window_obstacle(config: Config, now_ms: int) -> str:
     return "its start is refused"
 
 
-def patch_problems(situation: Situation) -> Iterator[Problem]:
+def patch_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Yield the failure of the latest run, and a window that is open but blocked."""
-    config, now_ms = situation.config, situation.now_ms
+    config, now_ms = snapshot.config, snapshot.now_ms
     problem = partial(Problem, health=Health.DEGRADED, kind="cluster", object=config.name)
     for run in patch_runs(config)[-1:]:
         if run.needs_attention:

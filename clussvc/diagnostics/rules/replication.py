@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.diagnostics.model import RESTART_PENDING, Health, Problem, Situation, restart_advice
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.database_operations import unfinished_operations
 from clussvc.diagnostics.rules.link_problems import running_outside
 from clussvc.diagnostics.rules.patching import patch_advice
 from clussvc.diagnostics.rules.primary_address import address_mismatches, unapplied_address
+from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, restart_advice
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
@@ -26,6 +26,7 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
@@ -205,7 +206,7 @@ def _with_figures(replica: Replica, known: ClusterFigures) -> Replica:
     )
 
 
-def replication_problems(situation: Situation) -> Iterator[Problem]:
+def replication_problems(situation: Snapshot) -> Iterator[Problem]:
     """Report the running replicas that are out of sync, and the redundancy that their primary has lost."""
     config = situation.config
     if not is_current(situation.view):
@@ -261,7 +262,7 @@ def _blocked_commits(config: Config, service: Replication) -> Iterator[Problem]:
         )
 
 
-def _disconnected_exclusions(situation: Situation, service: Replication) -> Iterator[Problem]:
+def _disconnected_exclusions(situation: Snapshot, service: Replication) -> Iterator[Problem]:
     """Report replicas that need not be in sync, but should stream. A delayed one may not stream for its whole delay."""
     config = situation.config
     for each in service.replicas:
@@ -318,7 +319,7 @@ def _is_behind(replica: Replica) -> bool:
     return not replica.in_sync
 
 
-def _lost_redundancy(situation: Situation, service: Replication, behind: list[Replica]) -> Problem:
+def _lost_redundancy(situation: Snapshot, service: Replication, behind: list[Replica]) -> Problem:
     config = situation.config
     group = config.groups[service.primary.group]
     others = service.wanted_in_sync
@@ -340,7 +341,7 @@ def _lost_redundancy(situation: Situation, service: Replication, behind: list[Re
     )
 
 
-def stale_replicas(situation: Situation, group: Group) -> dict[NodeId, tuple[str, str]]:
+def stale_replicas(situation: Snapshot, group: Group) -> dict[NodeId, tuple[str, str]]:
     """Return the nodes that are up but whose replica cannot become the group's primary, with cause and next step."""
     config, found = situation.config, {}
     for service in (each for each in replications(config) if each.primary.group == group.id):
@@ -370,7 +371,7 @@ def _failure(resource: Resource) -> str:
     return root_cause(details[-1]) if details else ""
 
 
-def _cause(situation: Situation, service: Replication, replica: Replica) -> str:
+def _cause(situation: Snapshot, service: Replication, replica: Replica) -> str:
     config, node = situation.config, replica.node.name
     if outside := running_outside(replica.node, situation.view):
         return outside[0]
@@ -393,7 +394,7 @@ def _cause(situation: Situation, service: Replication, replica: Replica) -> str:
     return f"the replica on {node} {replica.status or NOT_STREAMING}"
 
 
-def _next_step(situation: Situation, service: Replication, replica: Replica) -> str:
+def _next_step(situation: Snapshot, service: Replication, replica: Replica) -> str:
     config, node, resource = situation.config, replica.node.name, replica.resource
     if outside := running_outside(replica.node, situation.view):
         return f"{outside[1]}. Its replica then catches up by itself."

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.diagnostics.model import Problem, Situation, Source
 from clussvc.diagnostics.rules import (
     client_networks,
     constraint_problems,
@@ -18,8 +17,10 @@ from clussvc.diagnostics.rules import (
     patching,
     replication,
 )
+from clussvc.diagnostics.snapshot import Rule, Snapshot
+from clussvc.model.problems import Problem
 
-SOURCES: Final[tuple[Source, ...]] = (
+SOURCES: Final[tuple[Rule, ...]] = (
     node_problems.quorum_problems,
     group_problems.second_copy_problems,
     disk_problems.disk_problems,
@@ -46,6 +47,6 @@ SOURCES: Final[tuple[Source, ...]] = (
 """Among problems of the same health, those of an earlier source come first."""
 
 
-def find_problems(situation: Situation) -> list[Problem]:
+def find_problems(snapshot: Snapshot) -> list[Problem]:
     """Return all problems, worst first."""
-    return sorted((each for source in SOURCES for each in source(situation)), key=lambda each: -each.health.rank)
+    return sorted((each for source in SOURCES for each in source(snapshot)), key=lambda each: -each.health.rank)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.model import Health
 from clussvc.diagnostics.status.report import group_row
 from clussvc.groups.reporting.status import group_summary
 from clussvc.model.config import Group
+from clussvc.model.problems import Health
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import Overview, OverviewRow

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc.api.requests import encoded
 from clussvc.constraints.capacity import Usage
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.model import RESTART_PENDING, Health, Problem, worst
 from clussvc.diagnostics.rules.group_problems import is_serving
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_rows
 from clussvc.diagnostics.rules.operation_problems import problems_of_other_groups
 from clussvc.diagnostics.rules.patching import next_window, open_window
+from clussvc.diagnostics.snapshot import RESTART_PENDING
 from clussvc.diagnostics.status.constraint_report import capacity_rows, constraint_report
 from clussvc.diagnostics.status.databases import database_report
 from clussvc.diagnostics.status.node_cells import node_cells
@@ -24,6 +24,7 @@ from clussvc.groups.reporting.status import group_summary, has_instances, resour
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
+from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.mirrors import PROGRESS_MARK
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
 from clussvc.model.resources.resource_type import claimed
@@ -62,7 +63,7 @@ def cluster_report(
     return {
         "cluster": config.name,
         "answered_by": config.node_name(view.node),
-        "at_ms": found.situation.now_ms,
+        "at_ms": found.snapshot.now_ms,
         "health": found.health.value,
         "headline": found.headline,
         "quorum": {
@@ -81,8 +82,8 @@ def cluster_report(
         "problem_count": len(found.problems),
         "node_failure_risk": risk,
         "operations": [operation_row(operation) for operation in running(config.operations)],
-        "next_patch_window": next_window(config, found.situation.now_ms),
-        "due_patch_window": open_window(config, found.situation.now_ms),
+        "next_patch_window": next_window(config, found.snapshot.now_ms),
+        "due_patch_window": open_window(config, found.snapshot.now_ms),
     }
 
 
@@ -158,7 +159,7 @@ def _database(found: Assessment, group: Group) -> DatabaseStatus | None:
     if not found.is_current:
         unknown = (replace(each, in_sync=None, lag_bytes=None, lag_ms=None) for each in service.replicas)
         service = replace(service, replicas=tuple(unknown))
-    return database_report(found.config, service, found.situation.now_ms)
+    return database_report(found.config, service, found.snapshot.now_ms)
 
 
 def _nodes_without_replica(found: Assessment, group: Group) -> list[str]:
@@ -265,5 +266,5 @@ def _values_in_use(found: Assessment, resource: Resource, names: Iterable[str]) 
     values, members = dict(resource.private), resource_instances(found.config, resource) or [resource]
     for name in names:
         if waiting := next((each for each in members if each.awaits_restart_for(name)), None):
-            values[name] = found.situation.history.value_in_use(waiting, name) or ""
+            values[name] = found.snapshot.history.value_in_use(waiting, name) or ""
     return values

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.model import Health
 from clussvc.diagnostics.observed import unreachable_nodes
 from clussvc.diagnostics.resilience import Resilience
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
+from clussvc.model.problems import Health
 
 
 def tolerance_obstacle(found: Assessment, *, links: bool = True) -> Resilience | None:

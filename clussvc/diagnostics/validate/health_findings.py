@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterator
 from typing import Final
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.model import Health
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.validate.findings import FAIL, PASS, WARNING, Finding
+from clussvc.model.problems import Health
 from clussvc.model.resources.conditions import CONDITION_CODES
 
 _CHECKED_LIVE: Final = frozenset(

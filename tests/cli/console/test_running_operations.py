@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
 from clussvc.diagnostics.history.recorded import RecordedHistory
-from clussvc.diagnostics.model import SuspectedChange
+from clussvc.diagnostics.snapshot import SuspectedChange
 from tests.lab import browser
 from tests.lab.browser import confirm, expect_text, open_page, press
 

@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from itertools import combinations, groupby, permutations
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.model import Health
 from clussvc.global_update.updates import SetClusterProperties
+from clussvc.model.problems import Health
 from clussvc.model.settings import AUTO_START_MS, PROFILES, auto_timing
 from clussvc.model.view import Channel
 from tests.simulation.availability.cases import Case

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.diagnostics.model import Situation
 from clussvc.diagnostics.rules.fencing_problems import fencing_problems
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.global_update.updates import ConfirmNodeDown, DeleteFenceDevice, NodeFenced
 from clussvc.model.ids import GroupId, NodeId
 from tests.simulation.test_invariants import add_fence_devices, sql
@@ -29,7 +29,7 @@ def cluster(*agents: FenceAgent, seed: int = 1, required: bool = False) -> tuple
 def problems(world: World, on: str = "n2") -> list[str]:
     machine = world.node(on)
     view = machine.core.view(machine.clock.now_ms)
-    return [each.code for each in fencing_problems(Situation(config=machine.config, view=view, now_ms=0))]
+    return [each.code for each in fencing_problems(Snapshot(config=machine.config, view=view, now_ms=0))]
 
 
 @at_any_level

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.diagnostics.model import Situation
 from clussvc.diagnostics.rules.node_problems import quorum_problems
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.global_update.updates import SetGroupProperties
 from tests.simulation.faults.tie_fencing import choose_fencing
 from tests.simulation.ties.test_fencing import power_cycles, roles
@@ -46,7 +46,7 @@ def test_a_node_that_receives_nothing_loses(two: World, busy_is_deaf: bool, busy
     two.cut_one_way(other, deaf)
     two.run_for(2_000)
     machine = two.node(other)
-    situation = Situation(config=machine.config, view=machine.core.view(machine.clock.now_ms), now_ms=0)
+    situation = Snapshot(config=machine.config, view=machine.core.view(machine.clock.now_ms), now_ms=0)
     assert any("will be fenced" in problem.cause for problem in quorum_problems(situation))
     two.run_until(lambda: voting(two) == {other} and two.online_on(group) == other, limit_ms=12_000)
     two.run_for(15_000)

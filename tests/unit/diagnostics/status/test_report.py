@@ -10,7 +10,6 @@ import pytest
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.explain.present import describe_group_problems
-from clussvc.diagnostics.model import Health
 from clussvc.diagnostics.resilience import Resilience
 from clussvc.diagnostics.status.report import group_report
 from clussvc.diagnostics.status.tolerance import tolerance
@@ -27,6 +26,7 @@ from clussvc.global_update.updates import (
 )
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.problems import Health
 from clussvc.model.resources.failures import IGNORED_FAILURE, RESTART_DUE, failed_operation, root_cause
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import PeerView
