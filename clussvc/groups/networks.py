@@ -21,8 +21,9 @@ from clussvc.model.config import Config, Network, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import NODE_ADDRESS
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import InterfaceState
-from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, REPLICA_TYPE
+from clussvc.resources.known_types import find_type
 
 _ADDRESS_TYPES = ("ip address", "ipv6 address")
 _BALANCING = "Network Load Balancing"
@@ -89,12 +90,13 @@ def client_address(config: Config, node: Node) -> str:
 
 
 def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:
-    """Return the other nodes' names and addresses for an IP address or a PostgreSQL server, and otherwise nothing.
+    """Return the other nodes' names and addresses for a type that declares NEEDS_PEERS, and otherwise nothing.
 
     Bringing the address online must not make those nodes unreachable. A primary queries their replicas, and a standby
     lets them connect.
     """
-    if resource.type.casefold() not in _ADDRESS_TYPES and resource.type not in (PRIMARY_TYPE, REPLICA_TYPE):
+    info = find_type(config, resource.type)
+    if info is None or Capability.NEEDS_PEERS not in info.capabilities:
         return ()
     return tuple(
         (each.name, address) for each in config.nodes.values() if each.id != node for address in each.addresses

@@ -33,7 +33,7 @@ from clussvc.model.resources.ocf_agents import (
 )
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, node_options
+from clussvc.resources.replicas.exclusions import has_modes, node_options
 
 
 def is_leadership(config: Config, resource: Resource) -> bool:
@@ -166,7 +166,8 @@ def force_hint(config: Config, resources: Iterable[Resource]) -> str:
 def worse_candidates(config: Config, resources: Iterable[Resource], able: Collection[NodeId]) -> dict[NodeId, str]:
     """Return the eligible nodes whose replicas rank below the best one, each with the reason. One node always remains.
 
-    A running replica ranks above a stopped one. Working replication counts next, and then the promotion score.
+    A running replica ranks above a stopped one. Working replication counts next, then being in sync, and then the
+    promotion score.
     """
     reasons: dict[NodeId, str] = {}
     for leadership in resources if config.types else ():
@@ -175,7 +176,10 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
             continue
         running = {config.groups[each.group].owned for each in replicas if each.state is ResourceState.ONLINE}
         broken = {node: broken_replication(config, leadership, node) for node in able if node not in reasons}
-        ranks = {node: (node in running, not broken[node], _score(config, leadership, node)) for node in broken}
+        ranks = {
+            node: (node in running, not broken[node], node in leadership.in_step, _score(config, leadership, node))
+            for node in broken
+        }
         best = max(ranks.values())
         for node in sorted(node for node, rank in ranks.items() if rank < best):
             how = "has a lower promotion score than another" if node in running else "is not running"
@@ -184,13 +188,13 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
 
 
 def primary_address(config: Config, replica: Resource, node: NodeId) -> str:
-    """Return the node address at which a PostgreSQL replica on ``node`` finds its primary; empty if there is none.
+    """Return the node address at which the replica on ``node`` finds its primary; empty if there is none.
 
     It stands in for a floating address: it leads to the owner from the start of the promotion until the end of the
     shutdown, and never to a former owner. A network that works between the two nodes is preferred.
     """
     leadership = None if replica.private.get("LeaderAddress") else primary_resource_of(config, replica)
-    if leadership is None or leadership.type != PRIMARY_TYPE:
+    if leadership is None or not has_modes(config, leadership):
         return ""
     owner = config.groups[leadership.group].owned
     if owner is None or not (leadership.state is ResourceState.ONLINE or leadership.state.pending):

@@ -3,6 +3,7 @@
 - After a planned demotion, only the old primary and the replicas that have its final position may be promoted.
 - A replica with broken replication is not the target of a move.
 - A restarted replica yields to those that kept running, unless it has shown that it has their data.
+- A replica that may have lost acknowledged commits in a restart is not promoted until it has caught up.
 
 A replica without a report, such as one on a node of release 0.3.0, is not restricted.
 """
@@ -12,12 +13,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import primary_resource_of, replicas_of
 from clussvc.global_update.updates import Batch, SetNodeAttributes
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.clone_state import member_attribute
+from clussvc.model.resources.clone_state import member_attribute, primary_attribute
 from clussvc.model.resources.node_attributes import attributes_of
 from clussvc.model.resources.switchover import (
     FinalPosition,
@@ -29,6 +31,7 @@ from clussvc.model.resources.switchover import (
     encode_record,
 )
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
+from clussvc.resources.replicas.sync_set import last_primary
 
 _FAILURES: Final = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 _SERVING: Final = (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
@@ -59,6 +62,17 @@ def _final_position(config: Config, primary: Resource) -> tuple[NodeId | None, F
     return None, FinalPosition(term=primary.term)
 
 
+def is_forced(config: Config, primary: Resource, node: NodeId) -> bool:
+    """Return whether an administrator has chosen the node for the next promotion. Each kind of service stores that in
+    its own way: beside its synchronous set, in place of that set (OCF agents), or as a final position.
+    """
+    if primary.in_step:
+        is_marked = uses_scores(config, primary) or (primary.history is not None and primary.history.forced)
+        return is_marked and node in primary.in_step
+    source, final = _final_position(config, primary)
+    return final.forced and source == node
+
+
 # --- Obstacles --------------------------------------------------------------------------------------------------------
 
 
@@ -80,9 +94,11 @@ def data_obstacle(
     group = config.groups[primary.group]
     if primary.state in _SERVING and not promoting:
         return broken_replication(config, primary, node) if node != group.owned and not _has_failed(group) else None
+    report = _records(config, primary, ReplicaReport).get(node)
+    if report is not None and report.unproven and not report.starting and not is_forced(config, primary, node):
+        return f"the replica on {config.node_name(node)} was restarted, and may lack commits that it had acknowledged"
     if primary.in_step == (node,):
         return None  # It was forced, or is the only node in sync.
-    report = _records(config, primary, ReplicaReport).get(node)
     is_judged = report is not None and (group.move is not None or node in running_reports(config, primary))
     if not (is_judged or promoting):
         return None
@@ -194,6 +210,10 @@ def primary_view(
         obstacle=data_obstacle(config, primary, node, is_candidate, promoting=True) or "",
         planned=_stops_as_planned(config, primary),
         awaited=bool(awaited) and not is_proven,
+        forced=is_forced(config, primary, node),
+        record_attribute=primary_attribute(primary.id),
+        successor=config.node_name(target) if is_proven and target not in primary.in_step else "",
+        has_sync_set=bool(primary.in_step) and not uses_scores(config, primary),
     )
 
 
@@ -202,6 +222,9 @@ def replica_view(config: Config, primary: Resource, node: NodeId) -> ReplicaView
     source, final = _final_position(config, primary)
     reports = _records(config, primary, ReplicaReport)
     own = reports.pop(node, None)
+    last_node, last = last_primary(config, primary)
+    unproven = tuple(report.unproven for report in reports.values() if report.unproven)
+    proofs = {start: report.proof for report in reports.values() for start in report.proof_for}
     if primary.in_step or not primary.term:
         reports = {}  # The rule for restarts does not apply.
     starting = own.starting if own else ""
@@ -214,4 +237,9 @@ def replica_view(config: Config, primary: Resource, node: NodeId) -> ReplicaView
         starts={config.node_name(other): report.starting for other, report in reports.items() if report.starting},
         awaited=any(not report.starting and starting not in report.seen_starts for report in running.values()),
         positions={config.node_name(other): report.position for other, report in running.items() if report.position},
+        in_sync=node in primary.in_step,
+        last_primary=last,
+        was_primary=last_node == node,
+        unproven=unproven,
+        proofs=proofs,
     )

@@ -43,7 +43,7 @@ def force_refusal(config: Config, primary: Resource) -> Report | None:
 def force_update(config: Config, primary: Resource, node: NodeId) -> Update:
     """Return the update for a forced promotion. ForcePrimary applies only to synchronous sets and OCF agents."""
     is_script = not primary.in_step and not uses_scores(config, primary)
-    waits = primary.term and primary.state is not ResourceState.ONLINE
+    waits = (primary.term or primary.persistent_state) and primary.state is not ResourceState.ONLINE
     if is_script and waits and node in running_reports(config, primary):
         return forced_position(config, primary, node)
     return ForcePrimary(resource=primary.id, node=node)
@@ -51,14 +51,16 @@ def force_update(config: Config, primary: Resource, node: NodeId) -> Update:
 
 def ban_refusal(config: Config, primary: Resource, node: NodeId) -> Report | None:
     """Refuse to force a node that is never promoted, which would leave the group without any eligible node."""
-    if not (ban := node_options(config, primary, node).promotion_ban):
+    options = node_options(config, primary, node)
+    if not (ban := options.promotion_ban):
         return None
     name, group = config.node_name(node), config.groups[primary.group].name
     return bad_argument(
-        'The replica on {name} {ban}. Allow its promotion first: cluster postgresql configure-node "{group}" {name}'
-        " --promotable --delay 0",
+        'The replica on {name} {ban}. Allow its promotion first: cluster replica configure-node "{group}" {name}'
+        " --promotable{delay}",
         name=name,
         ban=ban,
+        delay=" --delay 0" if options.delay_s else "",
         group=group,
     )
 

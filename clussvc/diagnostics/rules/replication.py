@@ -32,8 +32,9 @@ from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
-from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions, missing_strict_replicas, node_options
+from clussvc.resources.replicas.exclusions import exclusions, missing_strict_replicas, node_options
 
+PRIMARY_TYPE: Final = "PostgreSQL Leader"
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"
 POSTGRESQL_PORT: Final = 5432

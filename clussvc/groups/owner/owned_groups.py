@@ -57,7 +57,7 @@ from clussvc.resources.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resources.checkpoints import checkpoint_specs, size_limits
 from clussvc.resources.known_types import find_type
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
-from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions
+from clussvc.resources.replicas.exclusions import exclusions, has_modes
 from clussvc.resources.restart_policy import RestartBackoff, count_recent
 from clussvc.resources.state_machine import LocalResource
 
@@ -341,7 +341,7 @@ class OwnedGroups:
         excluded, self._exclusions = self._exclusions, {}
         instances = {group.id for group in owned if group.instance_of is not None}
         for leader in config.resources.values() if instances and config.types else ():
-            if leader.type == PRIMARY_TYPE and leader.group in self._sequencers:
+            if leader.group in self._sequencers and has_modes(config, leader):
                 self._exclusions[leader.id] = exclusions(config, leader)
                 if self._exclusions[leader.id] != excluded.get(leader.id, {}):
                     self._respecify([config.groups[leader.group]])

@@ -114,6 +114,11 @@ def promotion_attribute(resource: str) -> str:
     return f"{INTERNAL_PREFIX}promotion-{resource}"
 
 
+def primary_attribute(resource: str) -> str:
+    """Return the name of the permanent attribute that holds the PrimaryRecord of a primary resource."""
+    return f"{INTERNAL_PREFIX}primary-{resource}"
+
+
 def pacemaker_attribute(resource: str) -> str:
     """Return the name of the permanent attribute with the last change of Pacemaker that the node's instance knows."""
     return f"{INTERNAL_PREFIX}pacemaker-{resource}"
@@ -122,5 +127,5 @@ def pacemaker_attribute(resource: str) -> str:
 def is_orphaned(attribute: str, resources: Container[str]) -> bool:
     """Return whether the attribute holds the state of a clone that is not among these resource ids."""
     resource = attribute.removeprefix(promotion_attribute("")).removeprefix(pacemaker_attribute(""))
-    resource = resource.removeprefix(member_attribute(""))
+    resource = resource.removeprefix(primary_attribute("")).removeprefix(member_attribute(""))
     return resource != attribute and resource not in resources

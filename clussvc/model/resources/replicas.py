@@ -89,4 +89,6 @@ class WalHistory:
     nodes is sure to have ``position``.
     """
     forced: bool = False
-    """For a mirrored disk: an administrator has chosen the node in the set, which has not been promoted yet."""
+    """An administrator has chosen the node in the set, which has not been promoted yet. Below functional level 3, this
+    is recorded only for a mirrored disk.
+    """

@@ -11,6 +11,8 @@ from typing import Any, Final, TypeVar
 
 POSITION_LENGTH_MAX: Final = 400
 PROBLEM_LENGTH_MAX: Final = 160
+SPARES_MAX: Final = 6
+"""With longer lists of nodes, a PrimaryRecord might not fit into an attribute."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,12 +51,34 @@ class ReplicaReport:
     """Its position when its primary restarted."""
     covers: tuple[str, ...] = ()
     """The nodes whose ``position`` it had after its own start."""
+    unproven: str = ""
+    """Identifies the start as long as the replica may lack commits that it acknowledged before."""
+    proof: str = ""
+    """On the primary: its position after it had seen the starts in ``proof_for``."""
+    proof_for: tuple[str, ...] = ()
 
 
-Record = TypeVar("Record", FinalPosition, ReplicaReport)
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PrimaryRecord:
+    """What a Leadership resource with a synchronous set records before its first commit. It is a permanent attribute.
+
+    The record with the highest term is that of the last primary.
+    """
+
+    term: int = 0
+    position: str = ""
+    """The position right after the promotion."""
+    limit: int = 0
+    """How many replicas can acknowledge; 0 if all can."""
+    acknowledgers: tuple[str, ...] = ()
+    spares: tuple[str, ...] = ()
+    """The nodes whose replicas keep up, and are out of sync only because of the limit."""
 
 
-def encode_record(record: FinalPosition | ReplicaReport) -> str:
+Record = TypeVar("Record", FinalPosition, ReplicaReport, PrimaryRecord)
+
+
+def encode_record(record: FinalPosition | ReplicaReport | PrimaryRecord) -> str:
     """Return the value of the attribute."""
     given = {name: value for name, value in asdict(record).items() if value}
     return json.dumps(given, ensure_ascii=False, separators=(",", ":"))
@@ -86,6 +110,14 @@ class ReplicaView:
     awaited: bool = False
     """Whether a running replica has yet to see this one's start."""
     positions: dict[str, str] = field(default_factory=dict)
+    in_sync: bool = False
+    last_primary: PrimaryRecord | None = None
+    was_primary: bool = False
+    """Whether that record is this node's."""
+    unproven: tuple[str, ...] = ()
+    """The starts of the other replicas that need a proof."""
+    proofs: dict[str, str] = field(default_factory=dict)
+    """For each such start, a position that includes every commit that was acknowledged before it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,3 +132,10 @@ class PrimaryView:
     """Whether the resource is to stop for another reason than a failure."""
     awaited: bool
     """Whether a possible successor has yet to compare its data with the final position."""
+    forced: bool = False
+    """Whether an administrator has chosen this node for the next promotion, whatever its data are."""
+    record_attribute: str = ""
+    """The attribute for the PrimaryRecord."""
+    successor: str = ""
+    """The target of the move, if it is out of sync but has the final position."""
+    has_sync_set: bool = False

@@ -37,6 +37,14 @@ class RunningReplica:
         record = self._undo_log.read(self._slot.spec.resource)
         return {} if record is None else {"type": record.type, "made": dict(record.made)}
 
+    @property
+    def instance(self) -> object:
+        return self._instance()
+
+    @property
+    def is_unproven(self) -> bool:
+        return self._slot.is_unproven
+
     def promotion_obstacle(self) -> str:
         with self._slot.entry_lock:
             return self._instance().promotion_obstacle()

@@ -192,5 +192,7 @@ class ResourceSlot:
     score_due_ms: int = 0
     is_reporting: bool = False
     """Whether this run has a ReplicaReporter."""
+    is_unproven: bool = False
+    """Whether the replica may lack commits that it acknowledged before this run. Set by its ReplicaReporter."""
     query_lock: threading.Lock = field(default_factory=threading.Lock)
     """Taken before ``entry_lock`` by polls and by the reporter, so that a query that hangs fails the next poll."""

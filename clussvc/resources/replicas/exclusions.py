@@ -1,31 +1,37 @@
-"""The replicas of a PostgreSQL database that an administrator keeps out of the synchronous set."""
+"""The replicas that an administrator keeps out of the synchronous set."""
 
 from __future__ import annotations
 
 from typing import Final
 
+from clussvc.global_update.instances import replicas_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.sites import same_site
 from clussvc.resources.alternatives import group_owners
+from clussvc.resources.known_types import find_type
 
-PRIMARY_TYPE: Final = "PostgreSQL Leader"
-REPLICA_TYPE: Final = "PostgreSQL Copy"
 IN_ANOTHER_SITE: Final = "is in another site, for which commits do not wait"
+
+
+def has_modes(config: Config, primary: Resource) -> bool:
+    """Return whether this is a primary resource whose type declares the properties of the durability modes."""
+    info = find_type(config, primary.type)
+    return info is not None and bool(info.leads) and info.property_named("Asynchronous") is not None
 
 
 def node_options(config: Config, primary: Resource, node: NodeId) -> NodeOptions:
     """Return the options of a node for the database of this primary resource."""
-    if config.level < 2 or primary.type != PRIMARY_TYPE:
+    if config.level < 2 or not has_modes(config, primary):
         return NodeOptions()
-    replica = config.resource_named(str(primary.private.get("Of", "")))
+    replica = next(iter(replicas_of(config, primary)), None)
     return NodeOptions.of(replica.private if replica else {}, config.node_name(node))
 
 
 def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
     """Return the nodes that are deliberately out of sync, each with words that follow "the replica on NODE"."""
-    if primary.type != PRIMARY_TYPE:
+    if not has_modes(config, primary):
         return {}
     limits = [
         owners for each in config.resources_of(primary.group) if (owners := group_owners(config, each)) is not None
@@ -54,7 +60,7 @@ def _distant_nodes(config: Config, primary: Resource) -> frozenset[NodeId]:
 
 def missing_strict_replicas(primary: Resource) -> int:
     """Return how many more replicas must be in sync before an online primary in strict mode acknowledges commits."""
-    if primary.type != PRIMARY_TYPE or not primary.private.get("Strict") or not primary.in_step:
+    if not primary.private.get("Strict") or not primary.in_step:
         return 0
     wanted = primary.private.get("SynchronousCount")
     return max((wanted if isinstance(wanted, int) and wanted else 1) - (len(primary.in_step) - 1), 0)

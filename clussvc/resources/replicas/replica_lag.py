@@ -3,7 +3,7 @@
 Commits wait for the synchronous replicas, so a disconnected replica counts as lost quickly. A connected replica that
 leaves writes unacknowledged counts as lost after a longer time. Both return after a :mod:`.probation`.
 
-This module is pure: the caller supplies the time and the WAL positions.
+This module is pure: the caller supplies the time and the positions.
 """
 
 from __future__ import annotations
@@ -35,15 +35,34 @@ class ReplicaConnection:
     """A connected replica."""
 
     name: str
+    """Its node."""
     confirmed: int
-    """The position up to which the replica has flushed everything to disk."""
+    """The position up to which the replica has received everything, so that it would have it after a promotion."""
+    replayed: int | None = None
+    """The position up to which it has replayed everything, if that is known."""
+    acknowledges: bool = True
+    """Whether it is connected as an acknowledger. Only for servers that limit their number."""
     applied: int | None = None
-    """The position up to which it has replayed everything, if commits wait for that."""
+    """The same as ``replayed``, but only if commits wait for that."""
 
     @property
     def reached(self) -> int:
         """The position that counts for commits."""
         return self.confirmed if self.applied is None else min(self.applied, self.confirmed)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Observation:
+    """What a primary sees in one poll. Positions count bytes, never fall, and are compared only within one term."""
+
+    written: int
+    """The primary's position. It includes commits that still wait."""
+    replicas: Collection[ReplicaConnection] = ()
+    """The replicas that stream this primary's history now."""
+    connecting: Collection[str] = ()
+    """The nodes whose replicas are connected, but do not count yet."""
+    has_rule: bool = True
+    """False if the server has not followed the last commit rule without interruption. The rule is then set again."""
 
 
 class ReplicaTracker:
@@ -78,11 +97,13 @@ class ReplicaTracker:
         written: int,
         mark: int,
         lag_bytes_max: int = LAG_BYTES_MAX,
+        can_test: bool = True,
     ) -> ReplicationView:
         """Classify the replicas after one poll.
 
         ``connecting`` names replicas that are connected but do not count yet. ``written`` is the primary's position
-        now, and ``mark`` its position when ``required`` took effect.
+        now, and ``mark`` its position when ``required`` took effect. Unless the primary ``can_test`` a replica with a
+        write of its own, it is enough for a probation to have everything.
         """
         confirmed = {each.name: each.confirmed for each in connected}
         reached = {each.name: each.reached for each in connected}
@@ -102,7 +123,7 @@ class ReplicaTracker:
         streaming = frozenset(near - lost)
         on_probation = self._probation.update(
             now_ms=now_ms,
-            written=written,
+            written=written if can_test else written - 1,
             confirmed={name: confirmed[name] for name in streaming},
             agreed=agreed,
             lost=frozenset(lost),

@@ -24,6 +24,9 @@ from dataclasses import dataclass
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
+from clussvc.model.resources.clone_state import primary_attribute
+from clussvc.model.resources.switchover import PrimaryRecord, decode_record
+from clussvc.model.states import ResourceState
 
 Names = frozenset[str]
 
@@ -81,13 +84,36 @@ def next_step(
     return None
 
 
+def last_primary(config: Config, primary: Resource) -> tuple[NodeId | None, PrimaryRecord | None]:
+    """Return the last node on which a Leadership resource with a synchronous set accepted commits, and its record."""
+    name = primary_attribute(primary.id)
+    last_node, last = None, None
+    for node in config.nodes.values() if config.level >= 3 else ():
+        record = decode_record(node.attributes[name], PrimaryRecord) if name in node.attributes else None
+        if record is not None and (last is None or record.term > last.term):
+            last_node, last = node.id, record
+    return last_node, last
+
+
+def is_spare(config: Config, primary: Resource, node: NodeId) -> bool:
+    """Return whether the node's replica keeps up with a running primary that can take no further acknowledger.
+
+    It may be the target of a move. The primary adds it to the set once it has the final position.
+    """
+    source, record = last_primary(config, primary)
+    if source is None or record is None or source != config.groups[primary.group].owned:
+        return False
+    is_serving = primary.state in (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING) and config.nodes[source].up
+    return is_serving and record.term == primary.term and config.node_name(node) in record.spares
+
+
 def out_of_sync_reason(config: Config, resource: Resource, node: NodeId) -> str | None:
     """Return why a node must not become the primary, or None.
 
     A replica that is outside the synchronous set, for example because of replication lag, is not promoted
     automatically (compare Patroni's ``maximum_lag_on_failover``).
     """
-    if not resource.in_step or node in resource.in_step:
+    if not resource.in_step or node in resource.in_step or is_spare(config, resource, node):
         return None
     able = ", ".join(config.node_name(each) for each in resource.in_step)
     return Message(

@@ -13,7 +13,14 @@ import msgspec
 
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.switchover import FinalPosition, PrimaryView, ReplicaReport, ReplicaView, encode_record
+from clussvc.model.resources.switchover import (
+    FinalPosition,
+    PrimaryRecord,
+    PrimaryView,
+    ReplicaReport,
+    ReplicaView,
+    encode_record,
+)
 from clussvc.model.suggestions import command
 from clussvc.resources.types.base import CANNOT_ASK, Resource
 from clussvc.resources.types.ocf import service_client
@@ -53,6 +60,11 @@ class SwitchoverLink(Generic[View]):
         link = ServiceLink(self._resource.run_folder.parent)
         link.request("set", "", lifetime, view.attribute, encode_record(record), "0")
 
+    def write_primary_record(self, view: PrimaryView, record: PrimaryRecord) -> None:
+        """Store this node's record as a primary, and return after the commit."""
+        link = ServiceLink(self._resource.run_folder.parent)
+        link.request("set", "", "forever", view.record_attribute, encode_record(record), "0")
+
     def wait(self, condition: Callable[[View], bool], limit_ms: int = ANSWER_TIMEOUT_MS) -> View | None:
         """Return the view once it meets the condition, or after the limit."""
         until_ms, self._known = monotonic_ms() + limit_ms, ""
@@ -64,7 +76,16 @@ class SwitchoverLink(Generic[View]):
         return self._resource.wait_until(replicas_answered, limit_ms=limit_ms + ANSWER_TIMEOUT_MS, every_ms=2)[0]
 
 
-def require_current_data(resource: Resource, limit_ms: int) -> None:
+def is_in_sync(replica: Resource) -> bool:
+    """Return whether the cluster counts on the data of this replica, which must then not be replaced.
+
+    Raises ClusterError(``cannot-ask``).
+    """
+    view = SwitchoverLink(replica, ReplicaView).view()
+    return view is not None and view.in_sync
+
+
+def require_current_data(resource: Resource, limit_ms: int) -> PrimaryView | None:
     """Wait until a promotion on this node loses no data. Raises ClusterError(``not-a-candidate``).
 
     Call this before the new term begins. The planner moves the group meanwhile if another node can be promoted.
@@ -72,6 +93,7 @@ def require_current_data(resource: Resource, limit_ms: int) -> None:
     view = SwitchoverLink(resource, PrimaryView).wait(lambda view: not view.obstacle, limit_ms)
     if view is not None and view.obstacle:
         raise refused_promotion(resource, view.obstacle)
+    return view
 
 
 def refused_promotion(resource: Resource, reason: str) -> ClusterError:
@@ -108,8 +130,9 @@ class Demotion:
         except ClusterError as error:
             self._resource.log_warning(f"its final position was not recorded: {error}")
 
-    def await_replicas(self) -> None:
+    def await_replicas(self) -> PrimaryView | None:
         """Keep the group until the possible successors have compared their data with the final position."""
         if self._is_recorded:
             with contextlib.suppress(ClusterError):
-                self._link.wait(lambda view: not view.awaited)
+                return self._link.wait(lambda view: not view.awaited)
+        return None

@@ -103,6 +103,9 @@ class ResourceType(ABC):
     forks_directly: ClassVar[bool] = True
     """False if only ``start_process`` and ``run`` can leave processes behind. Subclasses do not inherit it."""
 
+    limits_promotions: ClassVar[bool] = False
+    """True if ``promote`` and ``demote`` enforce their own timeouts, in place of the primary's pending timeout."""
+
     suspends_first: ClassVar[bool] = False
     """True if ``suspend`` must run before that of the group's other resources. Addresses go silent first."""
 

@@ -112,6 +112,14 @@ class LocalCopy(Protocol):
         processes.
         """
 
+    @property
+    def instance(self) -> object:
+        """The replica's ``ResourceType``. Its other entry points may be running."""
+
+    @property
+    def is_unproven(self) -> bool:
+        """Whether the replica may lack commits that it acknowledged before its start."""
+
     def promotion_obstacle(self) -> str:
         """Return why the replica must not be promoted now; empty if it may be."""
 
@@ -169,15 +177,15 @@ class Resource(Protocol):
 
     @property
     def peer_addresses(self) -> Sequence[tuple[str, str]]:
-        """For addresses and PostgreSQL servers: the other nodes' addresses, as pairs of node name and address."""
+        """For addresses, replicas and primaries: the other nodes' addresses, as pairs of node name and address."""
 
     @property
     def primary_address(self) -> str:
-        """For a PostgreSQL replica without LeaderAddress: the address of the primary's node; empty if there is none."""
+        """For a replica without LeaderAddress: the address of the primary's node; empty if there is none."""
 
     @property
     def excluded_nodes(self) -> Mapping[str, str]:
-        """For a PostgreSQL primary: the nodes that must stay out of the synchronous set now, each with the reason."""
+        """For a primary resource: the nodes that must stay out of the synchronous set now, each with the reason."""
 
     @property
     def mirror(self) -> MirrorView | None:

@@ -13,30 +13,50 @@ A replica is a *candidate* unless its ``promotion_obstacle`` reports a reason su
 promoted only after ``/forceleader``. The planner avoids them, but the promotion scores in the Raft log are a few
 seconds old, so the replica is queried again immediately before its promotion. The rules of
 :mod:`clussvc.groups.switchover` apply as well.
+
+For a :class:`.ReplicaType`, the resource also keeps the synchronous set. It begins a term, promotes the replica while
+that acknowledges no commit, records this node as the last primary, and then makes commits wait for the set.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import dataclass
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.ocf_agents import OCF_TYPE
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PrimaryRecord, PrimaryView
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.sdk.switchover import Demotion, refused_promotion, require_current_data
+from clussvc.resources.replicas.durability import CommitRule
+from clussvc.resources.replicas.modes import MODE_PROPERTIES, mode_problems
+from clussvc.resources.sdk.replication.local_keeper import LocalKeeper
+from clussvc.resources.sdk.switchover import Demotion, SwitchoverLink, refused_promotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import STILL_RUNNING, LocalCopy, Resource, ResourceType, text_property
+from clussvc.resources.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.ocf.actions import reporting_progress
+from clussvc.resources.types.replica_type import ReplicaType
 
 POLL_INTERVAL_MS: Final = 20
 CANDIDATE_POLL_MS: Final = 1_000
 """The pause between queries to a replica that is not a candidate. Each query runs its health check."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Promotion:
+    """The circumstances of a promotion."""
+
+    first: bool
+    """No synchronous set is recorded yet, so the data on this node become those of the service."""
+    forced: bool
+    """An administrator has chosen this node, and accepts the loss of commits."""
+
+
 class Leadership(ResourceType):
-    """The primary role of a replica set."""
+    """The primary role of a replica set. A subclass may have its own name and further properties."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Leadership",
@@ -51,10 +71,11 @@ class Leadership(ResourceType):
                 doc="Seconds to wait for the replica on this node to come online.",
                 unit="s",
             ),
+            *MODE_PROPERTIES,
         ),
         looks_alive_interval_ms=250,
         leads="Of",
-        version=2,
+        version=3,
         capabilities=(Capability.QUICK_RELEASE,),
     )
     processes_only = True
@@ -63,20 +84,56 @@ class Leadership(ResourceType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._replica: LocalCopy | None = None
+        self._keeper: LocalKeeper | None = None
+        self._term = 0
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Refuse durability modes that contradict each other."""
+        return mode_problems(values)
+
+    def prepare_promotion(self, promotion: Promotion) -> None:
+        """Prepare this node before the resource waits for its replica, for example by creating the first data."""
 
     def online(self) -> None:
         """Promote the replica in a new term, by which the other replicas learn that there is a new primary."""
-        name, limit_s = text_property(self.resource, "Of"), int(text_property(self.resource, "CopyTimeout") or 30)
+        name = text_property(self.resource, self.info.leads)
+        limit_s = int(text_property(self.resource, "CopyTimeout") or 30)
+        view = SwitchoverLink(self.resource, PrimaryView).view()
+        self.prepare_promotion(Promotion(first=not (view and view.has_sync_set), forced=bool(view and view.forced)))
         replica = self._wait_for(lambda: self.resource.local_copy(name), limit_s, POLL_INTERVAL_MS)
-        require_current_data(self.resource, limit_s * 1000)
-        copies = self.resource.tell_copies(None)
-        if self.resource.node_name in copies.nodes:
-            # An administrator chose this node with /forceleader. That permits only one promotion, so clear it first.
-            self.resource.tell_copies((), term=copies.term)
-        else:
+        view = require_current_data(self.resource, limit_s * 1000)
+        if not (view and view.forced):
             checked, replica = replica, self._wait_for(lambda: self._candidate(name), limit_s, CANDIDATE_POLL_MS)
             if not checked.runs:
                 require_current_data(self.resource, limit_s * 1000)
+        server = self._server_of(replica, view)
+        copies = self.resource.tell_copies(None)
+        self._term = copies.term
+        if server is not None:
+            self._lead(replica, server, copies, view)
+            return
+        if copies.nodes:
+            self.resource.tell_copies((), term=copies.term)  # A forced promotion is permitted only once.
+        self._promote(replica)
+
+    def _server_of(self, replica: LocalCopy, view: PrimaryView | None) -> ReplicaType | None:
+        """Return the replica if it implements the contract. Without that, refuse what only the contract provides."""
+        server, name = replica.instance, text_property(self.resource, self.info.leads)
+        if isinstance(server, ReplicaType) and server.keeps_sync_set:
+            if self.resource.level < 3:
+                remedy = "upgrade all nodes, then run 'cluster upgrade finish'"
+                raise ClusterError("cannot-lead", f"synchronous replicas of {name!r} need functional level 3; {remedy}")
+            return server
+        if Durability.of(self.resource.properties).strict or (view and view.has_sync_set):
+            raise ClusterError(
+                "cannot-lead",
+                f"the replica of {name!r} on {self.resource.node_name} cannot make commits wait. Give it"
+                f" observe_replicas and set_commit_rule, or create {self.resource.name!r} again without Strict",
+            )
+        return None
+
+    def _promote(self, replica: LocalCopy) -> None:
         self.stop_during_start = "finish"
         self._replica = replica
         self.resource.remember(replica.remains)
@@ -84,14 +141,54 @@ class Leadership(ResourceType):
             replica.promote()
         self.resource.remember(replica.remains)
 
+    def _lead(self, replica: LocalCopy, server: ReplicaType, copies: Copies, view: PrimaryView | None) -> None:
+        """Promote a replica with a synchronous set, in an order that loses no acknowledged commit."""
+        me, limit = self.resource.node_name, server.acknowledgers_max
+        if not copies.nodes:
+            copies = self.resource.tell_copies({me}, term=copies.term)
+        if me not in copies.nodes:
+            raise refused_promotion(self.resource, f"the replica on {me} is out of sync and may lack commits")
+
+        def write_record(record: PrimaryRecord) -> None:
+            if view is not None:
+                SwitchoverLink(self.resource, PrimaryView).write_primary_record(view, record)
+
+        self._replica = replica
+        server.set_commit_rule(CommitRule(count=1))
+        self._promote(replica)
+        # Until now a crash could have cost this replica what it had received, so the others had to stay in the set.
+        others = sorted(copies.nodes - copies.down - {me, *self.resource.excluded_nodes})[: limit or None]
+        position = replica.replication_position()
+        if position is None or len(position) > POSITION_LENGTH_MAX:
+            problem = f"replication_position must return text of at most {POSITION_LENGTH_MAX} characters"
+            raise ClusterError("cannot-lead", problem)
+        acknowledgers = tuple(others) if limit else ()
+        record = PrimaryRecord(term=copies.term, position=position, limit=limit, acknowledgers=acknowledgers)
+        write_record(record)
+        if copies.nodes != {me, *others} or (view and view.forced):
+            copies = self.resource.tell_copies({me, *others}, term=copies.term)
+        self._keeper = keeper = LocalKeeper(self.resource, copies, self._on_deposed, server, record, write_record)
+        keeper.apply_recorded_rule()
+        keeper.start()
+
+    def _on_deposed(self, reason: str) -> None:
+        """Terminate the replica, because the replicated log allows another one to be promoted."""
+        try:
+            if (replica := self._replica) is not None:
+                replica.terminate()
+        finally:
+            self.resource.failed(f"this node is no longer the primary: {reason}")
+
     def _waiting_for(self, replica: LocalCopy) -> AbstractContextManager[None]:
-        """Suspend the pending timeout for an OCF agent, whose actions have timeouts of their own."""
-        return reporting_progress(self.resource) if replica.remains.get("type") == OCF_TYPE else nullcontext()
+        """Suspend the pending timeout for a replica whose actions have timeouts of their own."""
+        has_timeouts = replica.runs and getattr(replica.instance, "limits_promotions", False)
+        return reporting_progress(self.resource) if has_timeouts else nullcontext()
 
     def _candidate(self, name: str) -> LocalCopy:
         """Return the local replica if it may be promoted. Raises ClusterError: ``no-copy``, ``not-a-candidate``."""
         replica = self.resource.local_copy(name)
-        if obstacle := replica.promotion_obstacle():
+        unproven = "it was restarted, and may lack commits that it had acknowledged" if replica.is_unproven else ""
+        if obstacle := unproven or replica.promotion_obstacle():
             node = self.resource.node_name
             reason = f"the replica of {name!r} on {node} is not a candidate for promotion: {obstacle}"
             raise refused_promotion(self.resource, reason)
@@ -108,16 +205,21 @@ class Leadership(ResourceType):
 
     def offline(self) -> None:
         """Demote the replica, and let the others compare their data with its final position."""
-        demotion = Demotion(self.resource)
+        demotion, keeper = Demotion(self.resource), self._keeper
         if (replica := self._replica) is not None:
             with self._waiting_for(replica):
                 if self._position(replica) is not None:
                     demotion.begin()
-                replica.demote()
+                replica.demote()  # The keeper still runs, because the last commits may wait for a lost replica.
+                if keeper is not None:
+                    keeper.release_server()
                 demotion.record(self._position(replica) or "")
-        self._replica = None
+        self._replica = self._keeper = None
         self.resource.forget()
-        demotion.await_replicas()
+        view = demotion.await_replicas()
+        if keeper is not None and view is not None and view.successor:
+            with suppress(ClusterError):  # The group then moves to a node that is in sync.
+                self.resource.tell_copies({*keeper.in_sync, view.successor}, term=self._term)
 
     def _position(self, replica: LocalCopy) -> str | None:
         """Return the replica's position: None if it offers none, and an empty string if the query fails."""
@@ -129,6 +231,9 @@ class Leadership(ResourceType):
 
     def terminate(self) -> None:
         """Terminate the replica."""
+        keeper, self._keeper = self._keeper, None
+        if keeper is not None:
+            keeper.stop()
         if (replica := self._replica) is not None:
             try:
                 replica.terminate()
@@ -136,6 +241,11 @@ class Leadership(ResourceType):
                 raise ClusterError(STILL_RUNNING, f"the primary cannot be terminated: {error}") from error
         self._replica = None
         self.resource.forget()
+
+    def suspend(self) -> None:
+        """Make the keeper distrust the answer to a request that is in progress."""
+        if self._keeper is not None:
+            self._keeper.note_suspension()
 
     def resume(self) -> None:
         """Check that the promoted replica has survived the suspension."""

@@ -37,6 +37,12 @@ OPTIONAL_METHODS: Final[Mapping[str, tuple[str, ...]]] = {
 
 OPTIONAL_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     **{name: ("resource", *parameters) for name, parameters in OPTIONAL_METHODS.items()},
+    "promotion_obstacle": ("resource",),
+    "observe_replicas": ("resource",),
+    "set_commit_rule": ("resource", "rule"),
+    "set_acknowledging": ("resource", "acknowledges"),
+    "primary_remarks": ("resource",),
+    "data_directory": (VALUES,),
     "check": (VALUES,),
     "ready": (VALUES,),
     "claims": (VALUES,),

@@ -66,6 +66,10 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     if _is_mirror(config, resource) and resource.history is not None:
         resource = replace(resource, history=None)  # The forced promotion has been used.
         config = with_resources(config, [resource])
+    elif resource.history is not None and resource.history.forced:
+        history = replace(resource.history, forced=False)
+        resource = replace(resource, history=None if history == WalHistory() else history)
+        config = with_resources(config, [resource])
     if nodes == resource.in_step:
         return Accepted(config=config)
     lost = [config.node_name(node) for node in resource.in_step if node not in nodes]
@@ -172,6 +176,8 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         resource = replace(resource, history=replace(resource.history, position=None))
     if _is_mirror(config, resource):
         resource = replace(resource, history=WalHistory(forced=True))
+    elif config.level >= 3:
+        resource = replace(resource, history=replace(resource.history or WalHistory(), forced=True))
     message = f"{node.name} may become the primary of {resource.name}, although commits may be missing there."
     return Accepted(
         config=with_resources(config, [replace(resource, in_step=(node.id,), term=resource.term + 1)]),

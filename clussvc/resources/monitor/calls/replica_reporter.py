@@ -20,11 +20,13 @@ from clussvc.resources.monitor.resource_slot import ResourceSlot
 from clussvc.resources.sdk.errors import describe_error
 from clussvc.resources.sdk.switchover import SwitchoverLink
 from clussvc.resources.types.base import ResourceType
+from clussvc.resources.types.replica_type import ReplicaType
 
 CHECK_INTERVAL_MS: Final = 4_000
 RECHECK_INTERVAL_MS: Final = 1_000
 """Replaces CHECK_INTERVAL_MS while the replica is not known to replicate."""
 BUSY_RETRY_MS: Final = 50
+PROOF_RETRY_MS: Final = 200
 STALLED_MS: Final = 3_000
 """How long a problem, or a standstill before the final position, must last to be reported."""
 
@@ -53,10 +55,16 @@ class ReplicaReporter:
         self._progress: tuple[int, str | None] = 0, None
         self._progress_ms = 0
         self._last_error = ""
+        self._server = instance if isinstance(instance, ReplicaType) and instance.keeps_sync_set else None
+        self._acknowledges = False
+        self._proof: str | None = None
+        """The position by which this run proves its data. It is kept, because the primary's report may disappear."""
+        slot.is_unproven = self._server is not None and not self._server.keeps_acknowledged
+        self._start = secrets.token_hex(3)
 
     def announce_start(self) -> None:
         """Withdraw the previous run's report, and wait until no replica follows this one, which may start empty."""
-        self._report = ReplicaReport(starting=secrets.token_hex(3), restarted=True)
+        self._report = ReplicaReport(starting=self._start, restarted=True, unproven=self._unproven)
         with contextlib.suppress(ClusterError):
             if (view := self._link.view()) is not None:
                 self._report = replace(self._report, restarted=view.term > 0)
@@ -66,14 +74,21 @@ class ReplicaReporter:
     def start(self) -> None:
         """Compare the started replica with the survivors, and start the thread."""
         has_positions = self._query(lambda: self._instance.replication_position() is not None, True)
-        self._report = replace(self._report, starting="", has_positions=has_positions)
+        self._report = replace(self._report, starting="", has_positions=has_positions, unproven=self._unproven)
         with contextlib.suppress(ClusterError):
-            if (view := self._link.view()) is not None:
+            if (view := self._link.view()) is None:
+                self._slot.is_unproven = False
+            else:
+                self._prove(view)
                 covers = tuple(node for node, position in view.positions.items() if self._has(position))
                 self._report = replace(self._report, covers=covers)
                 self._link.write(view, self._report)
         self._slot.is_reporting = True
         threading.Thread(target=self._run, name="replica report", daemon=True).start()
+
+    @property
+    def _unproven(self) -> str:
+        return self._start if self._slot.is_unproven else ""
 
     @property
     def _runs(self) -> bool:
@@ -102,11 +117,51 @@ class ReplicaReporter:
                 return BUSY_RETRY_MS
             try:
                 self._prepare_for_starts(view)
-                if view.final_position and self._report.reached_term != view.term:
-                    return self._compare(view)
-                return self._check_replication()
+                self._offer_proof(view)
+                is_told = self._set_acknowledging(view)
+                is_comparing = view.final_position and self._report.reached_term != view.term
+                wait_ms = self._compare(view) if is_comparing else self._check_replication()
+                self._prove(view)
+                is_proving = slot.is_unproven and self._proof is not None
+                return min(wait_ms, PROOF_RETRY_MS) if is_proving or not is_told else wait_ms
             finally:
                 self._entry_lock.release()
+
+    def _set_acknowledging(self, view: ReplicaView) -> bool:
+        """Tell the replica whether the last primary wants its acknowledgements. Return whether it knows."""
+        server = self._server
+        wanted = view.last_primary is not None and self._slot.spec.node_name in view.last_primary.acknowledgers
+        if server is None or wanted == self._acknowledges:
+            return True
+        try:
+            server.set_acknowledging(wanted)
+        except Exception as error:  # noqa: BLE001 -- it is called again
+            self._warn_once(f"set_acknowledging failed: {describe_error(error)}")
+            return False
+        self._acknowledges = wanted
+        return True
+
+    def _offer_proof(self, view: ReplicaView) -> None:
+        """On the primary, publish a position that includes whatever the restarted replicas acknowledged before."""
+        starts = view.unproven if self._slot.is_primary else ()
+        if starts != self._report.proof_for:
+            position = self._query(self._instance.replication_position, None) if starts else ""
+            if position is not None and len(position) <= POSITION_LENGTH_MAX:
+                self._report = replace(self._report, proof=position, proof_for=starts)
+
+    def _prove(self, view: ReplicaView) -> None:
+        """Check whether this run has every commit that an earlier one acknowledged. The last primary has them unless
+        its data were replaced.
+        """
+        slot, last = self._slot, view.last_primary
+        if not slot.is_unproven:
+            return
+        self._proof = view.proofs.get(self._start, self._proof)
+        proof = last.position if last is not None and view.was_primary else self._proof
+        has_all = last is None or slot.is_primary or self._report.reached_term == view.term
+        if has_all or (proof is not None and self._has(proof)):
+            slot.is_unproven = False
+            self._report = replace(self._report, unproven="")
 
     def _prepare_for_starts(self, view: ReplicaView) -> None:
         upstream, report = self._slot.upstream, self._report
@@ -158,7 +213,10 @@ class ReplicaReporter:
         try:
             return query()
         except Exception as error:  # noqa: BLE001 -- the health check decides whether the replica has failed
-            if (text := describe_error(error)) != self._last_error:
-                self._last_error = text
-                self._slot.handle.log_warning(f"its data cannot be compared with those of other replicas: {text}")
+            self._warn_once(f"its data cannot be compared with those of other replicas: {describe_error(error)}")
             return on_error
+
+    def _warn_once(self, text: str) -> None:
+        if text != self._last_error:
+            self._last_error = text
+            self._slot.handle.log_warning(text)

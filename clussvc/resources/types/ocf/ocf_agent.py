@@ -70,6 +70,7 @@ RETRY_STOP_TIMEOUT_MS: Final = 1_000
 class OcfAgent(ResourceType):
     """An OCF agent. Its parameters are private properties, beside the declared ones."""
 
+    limits_promotions: ClassVar[bool] = True
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="OCF Agent",
         description="A resource agent of the Open Cluster Framework, as Pacemaker runs them.",

@@ -30,6 +30,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
+from clussvc.resources.replicas.modes import mode_problems
+from clussvc.resources.sdk.replication.keeper import recorded_set
 from clussvc.resources.sdk.switchover import Demotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
@@ -122,8 +124,7 @@ class PostgreSQLPrimary(ResourceType):
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Refuse durability modes that contradict each other."""
-        names = [name for name in ("SynchronousCount", "Strict") if values.get(name) and values.get("Asynchronous")]
-        return [f"{name} needs synchronous replication; set either {name}=0 or Asynchronous=0" for name in names]
+        return mode_problems(values)
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""
@@ -152,7 +153,7 @@ class PostgreSQLPrimary(ResourceType):
             copies = self._begin_history(layout, copies)
         timeline = promotion.next_timeline(self.resource, layout, copies, first=first)
         if copies.history is not None or copies.down - {me}:
-            kept = promotion.recorded_set(copies).with_nodes(copies.nodes - (copies.down - {me}))
+            kept = recorded_set(copies).with_nodes(copies.nodes - (copies.down - {me}))
             copies = self.resource.tell_copies(
                 kept.nodes, term=copies.term, timeline=timeline, read_quorum=kept.read_quorum
             )
@@ -194,7 +195,7 @@ class PostgreSQLPrimary(ResourceType):
                 promotion.finish_restore(self.resource, layout, session)
                 return copies
             session.query("select pg_wal_replay_resume() where pg_is_wal_replay_paused()")
-            if promotion.recorded_set(copies).read_quorum == 1 or CatchUp(self.resource, layout, session, copies).run():
+            if recorded_set(copies).read_quorum == 1 or CatchUp(self.resource, layout, session, copies).run():
                 if recorded := promotion.recorded_position(copies):
                     promotion.require_position(self.resource, layout, session, recorded)
                 return copies
@@ -253,7 +254,7 @@ class PostgreSQLPrimary(ResourceType):
         # Do not archive placeholders for timelines that are known to have run: the archive has their real history
         # files.
         started = copies.history.started if copies.history else 0
-        sync.start([each for each in skipped if each > started])
+        sync.begin([each for each in skipped if each > started])
         if copies.history is None and sync.timeline > int(str(self.resource.properties["Timeline"])) + copies.term:
             self.resource.properties["Timeline"] = sync.timeline - copies.term
 

@@ -33,12 +33,15 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.spelling import closest_name
+from clussvc.resources.replicas.durability import CommitRule
+from clussvc.resources.replicas.replica_lag import Observation
 from clussvc.resources.sdk import paths
 from clussvc.resources.sdk.errors import CallAborted
 from clussvc.resources.sdk.validation import as_problems
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Properties, Resource, ResourceType, text_property
+from clussvc.resources.types.base import Properties, Resource, text_property
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.resources.types.replica_type import ReplicaType
 from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
 from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script
 from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
@@ -166,7 +169,7 @@ def _misspelt(script: Script, values: Mapping[str, PropertyValue], changed: Sequ
     ]
 
 
-class GenericScript(ResourceType):
+class GenericScript(ReplicaType):
     """A resource script. Private properties: ScriptFilepath, and any that the script adds."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
@@ -291,6 +294,8 @@ class GenericScript(ResourceType):
             return  # Not configured yet; online reports the missing property.
         self._script = load_script(self._path)
         self._functions = self._script.functions
+        self.acknowledgers_max = int(self._script.names.get("ACKNOWLEDGERS_MAX", 0))
+        self.keeps_acknowledged = self._script.names.get("KEEPS_ACKNOWLEDGED") is True
         self._call_or_raise("open")
 
     def close(self) -> None:
@@ -399,6 +404,42 @@ class GenericScript(ResourceType):
     def stop_following(self) -> None:
         """Call the script's ``stop_following``."""
         self._call("stop_following")
+
+    def promotion_obstacle(self) -> str:
+        """Call the script's ``promotion_obstacle``."""
+        return str(self._call("promotion_obstacle") or "")
+
+    @property
+    def keeps_sync_set(self) -> bool:
+        """Whether the script has the functions for a synchronous set."""
+        return {"observe_replicas", "set_commit_rule"} <= self._functions.keys()
+
+    def observe_replicas(self) -> Observation:
+        """Call the script's ``observe_replicas``."""
+        observed = self._call("observe_replicas")
+        if not isinstance(observed, Observation):
+            raise ClusterError("script-said-no", "observe_replicas of the script must return an Observation")
+        return observed
+
+    def set_commit_rule(self, rule: CommitRule) -> None:
+        """Call the script's ``set_commit_rule``."""
+        self._require_success("set_commit_rule", self._call("set_commit_rule", rule))
+
+    def set_acknowledging(self, acknowledges: bool) -> None:
+        """Call the script's ``set_acknowledging``."""
+        self._require_success("set_acknowledging", self._call("set_acknowledging", acknowledges))
+
+    def primary_remarks(self) -> Sequence[str]:
+        """Call the script's ``primary_remarks``."""
+        return as_problems(self._call("primary_remarks"))
+
+    @classmethod
+    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path:
+        """Call the script's ``data_directory``."""
+        script = load_script(str(values.get("ScriptFilepath") or ""))
+        if "data_directory" not in script.functions:
+            raise ClusterError("not-supported", f"the script {script.path} does not define data_directory(values)")
+        return Path(str(script.functions["data_directory"](values)))
 
     def looks_alive(self) -> bool:
         """Call the script's ``looks_alive``."""

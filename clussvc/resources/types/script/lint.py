@@ -22,6 +22,7 @@ from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS
 HEALTH_CHECKS: Final = ("looks_alive", "is_alive")
 _PARAMETERS: Final = {**dict.fromkeys(BASIC_ENTRY_POINTS, ("resource",)), **OPTIONAL_FUNCTIONS}
 _SYNONYMS: Final = {"start": "online", "stop": "offline", "kill": "terminate"}
+_PAIRS: Final = (("promote", "demote"), ("observe_replicas", "set_commit_rule"))
 _STATUS_CALLS: Final = ("os.system", "subprocess.call", "subprocess.check_call")
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -145,7 +146,7 @@ def _bad_definitions(script: Script, _tree: ast.Module) -> Iterator[str]:
             yield f"{name} contains yield, so its body never runs; use return"
         elif not _accepts(function, len(_PARAMETERS[name])):
             yield f"{name} has the wrong parameters; define it as {_signature(name)}"
-    for name, other in (("promote", "demote"), ("demote", "promote")):
+    for name, other in (*_PAIRS, *(pair[::-1] for pair in _PAIRS)):
         if name in script.functions and other not in script.functions:
             yield f"{name} is defined without {other}, so no replica can be promoted; define {_signature(other)}"
 

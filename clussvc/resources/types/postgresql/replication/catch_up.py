@@ -14,9 +14,9 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
 from clussvc.resources.replicas.read_quorum import PeerReport, Verdict, WalEnd, decide
+from clussvc.resources.sdk.replication.keeper import recorded_set
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.replication.peers import Peer
-from clussvc.resources.types.postgresql.replication.promotion import recorded_set
 from clussvc.resources.types.postgresql.replication.sync import create_slot_sql, node_of
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout

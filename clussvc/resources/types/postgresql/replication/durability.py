@@ -7,6 +7,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.durability import DELAY_MAX_S, NodeOptions, node_entries, parse_delay
+from clussvc.resources.replicas import modes
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.origin import origin_of
@@ -27,22 +28,7 @@ MODE_PROPERTIES: Final = (
         doc="1: commits block while there is no replica, or fewer than SynchronousCount.",
         reloadable=True,
     ),
-    PropertyInfo(
-        name="SameSiteOnly",
-        kind="D",
-        maximum=1,
-        doc="1: commits wait only for replicas in the primary's site. The others are not promoted automatically.",
-        reloadable=True,
-    ),
-    PropertyInfo(
-        name="MaxLagMB",
-        kind="D",
-        minimum=1,
-        maximum=10_000_000,
-        doc="A replica that lags by more (default 16) does not get in sync. With Asynchronous=1, it also drops out.",
-        unit="MiB",
-        reloadable=True,
-    ),
+    *modes.SITE_AND_LAG_PROPERTIES,
 )
 """Properties of the primary resource."""
 
@@ -57,12 +43,7 @@ class DurabilityWorker(Worker):
             maximum=1,
             doc="1: a commit also waits until the synchronous replicas have replayed it, so their readers see it.",
         ),
-        PropertyInfo(
-            name="NeverSynchronous",
-            kind="M",
-            doc="Nodes for which no commit waits. They are promoted only with asynchronous replication.",
-        ),
-        PropertyInfo(name="NeverPromoted", kind="M", doc="Nodes that are not promoted. No commit waits for them."),
+        *modes.NODE_PROPERTIES,
         PropertyInfo(
             name="Delays",
             kind="M",

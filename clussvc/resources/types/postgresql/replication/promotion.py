@@ -13,7 +13,6 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.suggestions import command
-from clussvc.resources.replicas.durability import SyncSet
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Row, SqlSession
@@ -38,11 +37,6 @@ def parse_position(text: str) -> WalPosition:
     """Decode the result of :func:`position_text`."""
     system, timeline, offset = text.split(":")
     return WalPosition(system=system, timeline=int(timeline), offset=int(offset))
-
-
-def recorded_set(copies: Copies) -> SyncSet:
-    """Return the synchronous set with its read quorum."""
-    return SyncSet(nodes=copies.nodes, read_quorum=copies.history.read_quorum if copies.history else 1)
 
 
 def await_confirmation(resource: Resource, copies: Copies) -> Copies:

@@ -1,7 +1,6 @@
-"""Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names`` and the synchronous set.
+"""Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names``.
 
-The manager polls the database, gets one step from :func:`clussvc.resources.replicas.durability.next_step`, carries it
-out, and polls again.
+This is the server's part of :mod:`clussvc.resources.sdk.replication.keeper`, which chooses the steps.
 
 **Which replicas count.** A server trusts the WAL positions that a replica reports. A replica that was ahead of this
 primary at its promotion, however, reports positions on another timeline. A replica's application_name therefore
@@ -16,12 +15,6 @@ checkpoints. With ``ANY``, all priorities are 1, so such a value is preceded by 
 
 **Logical failover slots.** ``synchronized_standby_slots`` lists the required replicas and changes with them. No
 subscriber therefore gets a change that the next primary could lack.
-
-**Suspension.** The manager rests while the node has no lease. A request that was in progress may have been dropped, or
-refused for its old epoch. Its outcome counts as unknown, so it is repeated after the resume.
-
-**Asynchronous replication** works in the same way, except that the server waits for no standby. A replica then counts
-as in sync if its lag is small.
 """
 
 from __future__ import annotations
@@ -30,23 +23,27 @@ import contextlib
 import re
 import threading
 import time
-from collections.abc import Callable, Collection
-from dataclasses import replace
-from typing import Final
+from collections.abc import Callable, Collection, Iterable
+from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.durability import Durability
-from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
-from clussvc.resources.replicas.durability import CommitRule, SyncSet, commit_rule, eligible, next_step
-from clussvc.resources.replicas.replica_lag import ReplicaConnection, ReplicationProgress, ReplicaTracker
-from clussvc.resources.replicas.sync_set import Names, ReplicationView
+from clussvc.model.resources.replicas import WalPosition
+from clussvc.resources.replicas.durability import CommitRule
+from clussvc.resources.replicas.replica_lag import Observation, ReplicaConnection
+from clussvc.resources.replicas.statuses import Wording
+from clussvc.resources.replicas.sync_set import Names
+from clussvc.resources.sdk.replication.keeper import (
+    FAST_POLL_INTERVAL_S,
+    FAST_POLL_PERIOD_S,
+    RECORD_EVERY_S,
+    SyncSetKeeper,
+)
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.config.roles import REWIND_FUNCTIONS
-from clussvc.resources.types.postgresql.replication.alerts import ReplicaAlerts
 from clussvc.resources.types.postgresql.replication.blockers import END_EXCESS_COMMITS, END_SLOT_SYNC
-from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines, recorded_set
+from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines
 from clussvc.resources.types.postgresql.replication.slots import STANDBY_SLOTS, uses_failover_slots
-from clussvc.resources.types.postgresql.replication.status import remarks, replica_statuses
+from clussvc.resources.types.postgresql.replication.status import remarks
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
@@ -54,16 +51,6 @@ from clussvc.resources.types.postgresql.server.connection import Row, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
 from clussvc.resources.types.postgresql.server.origin import unlogged_tables
 
-POLL_INTERVAL_S: Final = 0.2
-FAST_POLL_INTERVAL_S: Final = 0.03
-FAST_POLL_PERIOD_S: Final = 1.0
-"""Poll faster for this long after a promotion, because commits wait until the standbys are known."""
-STATUS_INTERVAL_S: Final = 5.0
-REPLAY_LATE_MS: Final = 3_000
-"""A replica that has not replayed what was written this long ago ranks below the others."""
-RECORD_EVERY_S: Final = 1.0
-"""How often a new WAL position is written to the Raft log."""
-LAST_RECORD_TIMEOUT_S: Final = 0.3
 UNLOGGED_EVERY_S: Final = 30.0
 APPLY_TIMEOUT_S: Final = 5.0
 RETURN_TIMEOUT_S: Final = 15.0
@@ -84,10 +71,6 @@ FORCED_START: Final = f"select coalesce(shobj_description(to_regrole('{ROLE}'), 
 IDENTITY: Final = "select pg_walfile_name(pg_current_wal_insert_lsn()), system_identifier from pg_control_system()"
 QUIET: Final = "set log_statement = none; set log_min_duration_statement = -1; set log_min_error_statement = panic"
 """Keeps the verifier of the password out of the server log."""
-REPLAY_STATE: Final = f"""
-select application_name, flush_lsn - '0/0'::pg_lsn, replay_lsn - '0/0'::pg_lsn from pg_stat_replication
-where usename = '{ROLE}' and state = 'streaming' and flush_lsn is not null and replay_lsn is not null
-"""  # noqa: S608
 PRIORITIES: Final = """
 select application_name, sync_priority from pg_stat_replication where state <> 'startup' or sync_priority > 0
 """
@@ -154,57 +137,29 @@ def _quoted(name: str) -> str:
     return f'"{escaped}"'
 
 
-class SyncStandbyManager:
-    """Manages ``synchronous_standby_names`` for one term. Commits block on a dummy standby until ``start``."""
+class SyncStandbyManager(SyncSetKeeper):
+    """Manages ``synchronous_standby_names`` for one term. Commits block on a dummy standby until ``begin``."""
+
+    compares_replicas: ClassVar[bool] = True
+    writes_markers: ClassVar[bool] = True
 
     def __init__(
         self, resource: Resource, layout: ReplicaLayout, copies: Copies, on_deposed: Callable[[str], None]
     ) -> None:
-        """``on_deposed`` is called with the reason when the replicated log no longer accepts this node as the
-        primary.
-        """
-        self._resource = resource
+        super().__init__(resource, copies, on_deposed)
         self._layout = layout
-        self._me = resource.node_name
-        self._term = copies.term
-        self._agreed = recorded_set(copies)
         self._forced_start = copies.history.forced_start if copies.history else 0
-        self._proposed: SyncSet | None = None
-        self._followers = ReplicaTracker(now_ms=_now_ms(), down=copies.down)
-        self._on_deposed = on_deposed
         self._session: SqlSession | None = None
-        self._mark = 0
-        self._records_quorum = copies.history is not None
-        self._mode = self.mode
-        """The mode as of the current poll."""
-        self._rule = CommitRule()
         self._standby_slots: str | None = ""
-        self._progress = ReplicationProgress()
-        self._alerts = ReplicaAlerts(resource)
-        self._status_at_s = 0.0
         self._password: tuple[str, list[Row]] = ("", [])
         """The password that was set last, and the role's state in the database afterwards."""
         self._effective: str | None = None
         """The value of synchronous_standby_names that is known to be effective."""
         self._waits = True
         """Whether the checkpointer knows that commits must wait. It does in a server that started as a standby."""
-        self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._run, name="sync standby manager", daemon=True)
-        self._last_warning = ""
         self._floor = WalFloor()
-        self._statuses: list[ReplicaStatus] = []
-        self._recorded = 0
-        self._record_at_s = 0.0
-        self._finishing = self._unlogged = self._replicas_connecting = False
-        self._unlogged_at_s = 0.0
-        self._interrupted = False
-        """Whether the lease was lost since the current poll began."""
-
-    @property
-    def mode(self) -> Durability:
-        """The configured mode. Commits wait for all replicas if the functional level cannot record a read quorum."""
-        mode = Durability.of(self._resource.properties)
-        return mode if self._records_quorum else replace(mode, count=0)
+        self._unlogged = False
+        self._unlogged_at_s = self._archive_at_s = 0.0
 
     def prepare(self) -> None:
         """Set up the slots before the promotion, during which replicas and subscribers already connect."""
@@ -212,23 +167,28 @@ class SyncStandbyManager:
         if uses_failover_slots(self._layout):
             self.query(f"select pg_reload_conf(); {END_SLOT_SYNC}")
 
-    def start(self, skipped: Collection[int] = ()) -> None:
+    def begin(self, skipped: Collection[int] = ()) -> None:
         """Make commits wait for the synchronous set, and start the manager's thread.
 
         ``skipped`` are the timelines whose placeholder history files must be archived.
         """
         ((timeline, self._system),) = self.query(IDENTITY)
         self._timeline = int(timeline[:8], 16)
+        self.wording = Wording(
+            primary=f"is the primary on timeline {self._timeline}",
+            streams=f"streams timeline {self._timeline}",
+            writes="WAL",
+            replay_advice="Check pg_is_wal_replay_paused() and the long queries there",
+        )
         self._skipped = SkippedTimelines(self._layout, skipped)
         self._mark_forced_start()
         gate = gate_of(self._layout.directory)
         gate.is_promoted = True
-        self._require(commit_rule(self._mode, self._counted, self._agreed))
+        self.apply_recorded_rule()
         self._layout.write_access(is_primary=True)
         self.query("select pg_reload_conf()")
         gate.end()
-        self._followers.restart_clock(_now_ms())  # No replica could stream this timeline before now.
-        self._thread.start()
+        self.start()
         threading.Thread(target=self._checkpoint, name="checkpoint", daemon=True).start()
 
     def _mark_forced_start(self) -> None:
@@ -237,11 +197,6 @@ class SyncStandbyManager:
         if self.query(FORCED_START) != [(mark,)]:
             self._keep_password()  # It creates the role.
             self.query(f"comment on role {ROLE} is {literal(mark)}")
-
-    @property
-    def has_sync_standby(self) -> bool:
-        """Whether another replica is in sync."""
-        return len(self._agreed.nodes) > 1
 
     def await_standbys(self, session: SqlSession) -> None:
         """Wait until each in-sync replica has caught up under its final name or has left the set, before a shutdown.
@@ -255,11 +210,6 @@ class SyncStandbyManager:
             wanted = {application_name(node, self._timeline) for node in self._agreed.nodes - {self._me}}
             if wanted <= {name for (name,) in session.query(caught_up)} or self._stopping.wait(FAST_POLL_INTERVAL_S):
                 return
-
-    @property
-    def in_sync(self) -> frozenset[str]:
-        """The nodes of the synchronous set, as the Raft log has it."""
-        return self._agreed.nodes
 
     def await_return(self, session: SqlSession, before: frozenset[str]) -> None:
         """Wait for connected replicas that have left the set since ``before``, as a slow disk does at a checkpoint.
@@ -279,21 +229,6 @@ class SyncStandbyManager:
             return []
         awaited = {*self._counted, *self._alerts.excluded}  # An excluded replica may be promoted by force.
         return [int(pid) for pid, name in session.query(SENDERS) if node_of(name) and node_of(name) not in awaited]
-
-    def stop(self) -> None:
-        """Stop the manager. A step in progress may still complete."""
-        self._stopping.set()
-
-    def note_suspension(self) -> None:
-        """Record that the server is about to be frozen."""
-        self._interrupted = True
-
-    def finish(self) -> None:
-        """Stop the manager after recording the last position, before a clean shutdown."""
-        self._finishing = True
-        self.stop()
-        if self._thread.is_alive():
-            self._thread.join(LAST_RECORD_TIMEOUT_S)
 
     @property
     def timeline(self) -> int:
@@ -324,71 +259,63 @@ class SyncStandbyManager:
         with contextlib.suppress(ClusterError), self._layout.connect(CHECKPOINT_TIMEOUT_S) as session:
             session.query("checkpoint")
 
-    # --- the loop -------------------------------------------------------------------------------------------------
+    # --- the keeper's calls ----------------------------------------------------------------------------------------
 
-    def _run(self) -> None:
-        pause_s, fast_until_s = 0.0, time.monotonic() + FAST_POLL_PERIOD_S
-        while not self._stopping.wait(pause_s):
-            if not self._may_act():
-                pause_s, self._interrupted = FAST_POLL_INTERVAL_S, True
-                continue
-            if self._interrupted:
-                # The replicas get their usual time to reappear, from now on.
-                self._followers, self._interrupted = ReplicaTracker(now_ms=_now_ms()), False
-                self._status_at_s, self._recorded = 0.0, 0
-                fast_until_s = time.monotonic() + FAST_POLL_PERIOD_S
-            try:
-                pause_s = 0.0 if self._step() else self._poll_interval_s(fast_until_s)
-                # Leave the processor to the replicas for which the first commits wait.
-                if time.monotonic() > fast_until_s or not self._replicas_connecting:
-                    self._do_periodic_work(is_idle=bool(pause_s))
-                self._last_warning = ""
-            except OSError as error:
-                pause_s = POLL_INTERVAL_S
-                self._warn_once(str(error))
-            except ClusterError as error:
-                pause_s = POLL_INTERVAL_S
-                if self._interrupted or not self._may_act():
-                    pause_s = 0.0
-                    continue
-                if error.code == "copies-refused":
-                    if not self._stopping.is_set():
-                        self._on_deposed(error.message)
-                    return
-                self._warn_once(error.message)
-        if self._finishing:
-            with contextlib.suppress(ClusterError):
-                self._observe(self.query("execute look"))
-                self._report()
+    def observe_replicas(self) -> Observation:
+        """Report the replicas on this timeline, and advance the WAL floor."""
+        rows = self.query("execute look")
+        setting, written = rows[0][0], int(rows[0][1])
+        required = priorities_in(setting)
+        if any(name in required and priority == "0" for _, _, name, _, priority, *_ in rows):
+            self.query("select pg_reload_conf()")  # A sender has priority 0 if it started before the promotion.
+        if self._slots_for(self._rule.replicas) != self._standby_slots:
+            self._has_set_rule = False
+        applies = not self._mode.asynchronous and Switch.REMOTE_APPLY.is_on(self._layout)
+        connected = [
+            ReplicaConnection(
+                name=node_of(name),
+                confirmed=int(at or 0),
+                replayed=int(done) if at and done else None,
+                applied=int(done or 0) if applies else None,
+            )
+            for _, _, name, at, _, state, _, done in rows
+            if state == "streaming" and name == application_name(node_of(name), self._timeline)
+        ]
+        confirmed = {replica.name: replica.confirmed for replica in connected}
+        self._floor.update(
+            inserted=int(rows[0][6]),
+            flushed=written,
+            confirmed=confirmed,
+            replicas=self._rule.replicas | self._counted,
+            spare=self._rule.spare,
+        )
+        connecting = {node_of(row[2]) for row in rows if row[2]} - confirmed.keys()
+        return Observation(
+            written=written, replicas=connected, connecting=connecting, has_rule=setting == self._effective
+        )
 
-    def _poll_interval_s(self, fast_until_s: float) -> float:
-        is_urgent = time.monotonic() <= fast_until_s or self._followers.is_overdue(self._rule.replicas, _now_ms())
-        return FAST_POLL_INTERVAL_S if is_urgent else POLL_INTERVAL_S
+    def primary_remarks(self) -> Iterable[str]:
+        """Report pending restarts, unlogged tables and slots that retain much WAL."""
+        return remarks(self.query, unlogged=self._has_unlogged_tables())
 
-    def _may_act(self) -> bool:
-        return self._resource.may_serve and not self._resource.suspended
+    def write_marker(self) -> None:
+        """Write a commit record."""
+        self.query(TEST_WRITE)
 
-    def _do_periodic_work(self, *, is_idle: bool) -> None:
-        if is_idle and self._progress.on_probation:
-            self.query(TEST_WRITE)
+    def floor(self) -> WalPosition | None:
+        """Return the WAL floor."""
+        offset = self._floor.offset
+        return WalPosition(system=self._system, timeline=self._timeline, offset=offset) if offset else None
+
+    def maintain(self, *, is_status_due: bool) -> None:
+        """Keep a connection free while commits block, restore the password, and archive skipped timelines."""
         if self._rule.count > len(self._rule.replicas):
             self.query(END_EXCESS_COMMITS)
-        if is_idle and time.monotonic() >= self._status_at_s:
-            self._status_at_s = time.monotonic() + STATUS_INTERVAL_S
+        if is_status_due:
             self._keep_password()
-            self._report_status()
-            if not self._records_quorum and Durability.of(self._resource.properties).count:
-                self._proposed = self._agreed  # The answer shows whether the level has been raised in this term.
-        if time.monotonic() >= self._record_at_s:
-            self._record_at_s = time.monotonic() + RECORD_EVERY_S
-            if self._floor.offset != self._recorded:
-                self._report()
+        if time.monotonic() >= self._archive_at_s:
+            self._archive_at_s = time.monotonic() + RECORD_EVERY_S
             self._skipped.archive(self.query, self._timeline)
-
-    def _warn_once(self, message: str) -> None:
-        if message != self._last_warning and not self._stopping.is_set():
-            self._resource.log_warning(f"managing the replicas: {message}")
-        self._last_warning = message
 
     def _keep_password(self) -> None:
         """Keep the replication role's password equal to the property, even if the role was changed manually."""
@@ -406,22 +333,6 @@ class SyncStandbyManager:
                 self.query("reset log_statement; reset log_min_duration_statement; reset log_min_error_statement")
             self._password = password, self.query(ROLE_STATE)
 
-    def _report_status(self) -> None:
-        replay = {node_of(name): (int(got), int(done)) for name, got, done in self.query(REPLAY_STATE) if node_of(name)}
-        due = self._progress.written_by(time.time_ns() // 1_000_000 - REPLAY_LATE_MS)
-        statuses = replica_statuses(
-            self._me,
-            self._timeline,
-            self._progress,
-            in_sync=() if self._mode.asynchronous else self._agreed.nodes,
-            remarked=list(remarks(self.query, mode=self._mode, unlogged=self._has_unlogged_tables())),
-            late={node: done for node, (_, done) in replay.items() if done < due},
-            excluded=self._alerts.excluded,
-        )
-        self._statuses = list(statuses)
-        self._report()
-        self._alerts.check_replay(replay, _now_ms())
-
     def _has_unlogged_tables(self) -> bool:
         if time.monotonic() >= self._unlogged_at_s:
             self._unlogged_at_s = time.monotonic() + UNLOGGED_EVERY_S
@@ -432,83 +343,6 @@ class SyncStandbyManager:
         """List the files of all databases, which takes too long for the manager's own thread."""
         with contextlib.suppress(OSError):
             self._unlogged = bool(unlogged_tables(self._layout.data))
-
-    def _report(self) -> None:
-        self._recorded = offset = self._floor.offset
-        position = WalPosition(system=self._system, timeline=self._timeline, offset=offset) if offset else None
-        self._resource.tell_standings(self._statuses, position=position, term=self._term)
-
-    @property
-    def _counted(self) -> Names:
-        """The replicas that are in the synchronous set, or may be."""
-        return (self._agreed.nodes | (self._proposed or self._agreed).nodes) - {self._me}
-
-    def _observe(self, rows: list[Row]) -> list[ReplicaConnection]:
-        """Advance the WAL floor, and return the replicas on this timeline."""
-        applies = not self._mode.asynchronous and Switch.REMOTE_APPLY.is_on(self._layout)
-        connected = [
-            ReplicaConnection(name=node_of(name), confirmed=int(at or 0), applied=int(done or 0) if applies else None)
-            for _, _, name, at, _, state, _, done in rows
-            if state == "streaming" and name == application_name(node_of(name), self._timeline)
-        ]
-        self._floor.update(
-            inserted=int(rows[0][6]),
-            flushed=int(rows[0][1]),
-            confirmed={each.name: each.confirmed for each in connected},
-            replicas=self._rule.replicas | self._counted,
-            spare=self._rule.spare,
-        )
-        return connected
-
-    def _step(self) -> bool:
-        """Poll the server and carry out one step. Return whether there was one."""
-        rows = self.query("execute look")
-        if self._interrupted:
-            return True  # The rows may be from before the suspension.
-        if (wanted := (self.mode, self._resource.excluded_nodes)) != (self._mode, self._alerts.excluded):
-            (self._mode, self._alerts.excluded), self._status_at_s = wanted, 0.0
-        setting = rows[0][0]
-        # The setting differs if it was changed manually, or if our own change did not complete.
-        if setting != self._effective or self._slots_for(self._rule.replicas) != self._standby_slots:
-            self._require(commit_rule(self._mode, self._counted, self._agreed, self._proposed))
-            return True
-        required = priorities_in(setting)
-        if any(name in required and priority == "0" for _, _, name, _, priority, *_ in rows):
-            self.query("select pg_reload_conf()")  # A sender has priority 0 if it started before the promotion.
-        step = next_step(self._me, self._mode, self._agreed, self._proposed, self._rule, self._view(rows))
-        if isinstance(step, CommitRule):
-            self._require(step)
-        elif step is not None:
-            self._proposed = step
-            answer = self._resource.tell_copies(step.nodes, term=self._term, read_quorum=step.read_quorum)
-            self._records_quorum = answer.history is not None
-            self._agreed, self._proposed, self._status_at_s = recorded_set(answer), None, 0.0
-        return step is not None
-
-    def _view(self, rows: list[Row]) -> ReplicationView:
-        """Classify the replicas after a poll, and report their incidents."""
-        connected, written = self._observe(rows), int(rows[0][1])
-        names = {each.name for each in connected}
-        self._replicas_connecting = bool(rows[0][2]) and not self._rule.replicas <= names
-        if names != self._progress.connected:
-            self._status_at_s = 0.0  # A rolling restart waits for this status.
-        self._progress.sample(written, connected, time.time_ns() // 1_000_000)
-        seen = self._followers.evaluate(
-            now_ms=_now_ms(),
-            required=self._rule.replicas,
-            agreed=self._agreed.nodes,
-            connected=connected,
-            connecting={node_of(row[2]) for row in rows} - names,
-            written=written,
-            mark=self._mark,
-            lag_bytes_max=self._mode.lag_bytes_max,
-        )
-        self._progress.stalled = seen.lost & self._progress.connected
-        view = eligible(self._mode, seen, frozenset(self._alerts.excluded))
-        self._progress.on_probation = view.on_probation
-        self._alerts.check_sync(self._progress, self._agreed.nodes, self._timeline, _now_ms())
-        self._alerts.check_commits(self._rule.count - len(self._rule.replicas), _now_ms())
-        return view
 
     def _slots_for(self, replicas: Names) -> str:
         return ",".join(sorted(map(slot_of, replicas))) if uses_failover_slots(self._layout) else ""
@@ -524,7 +358,7 @@ class SyncStandbyManager:
             self.query(f"alter system set {STANDBY_SLOTS} = {value}")
             self._standby_slots = slots
 
-    def _require(self, rule: CommitRule) -> None:
+    def set_commit_rule(self, rule: CommitRule) -> None:
         """Make every commit follow this rule, and return when that is effective."""
         self._effective = None
         self._prepare_slots(rule.replicas)
@@ -544,8 +378,7 @@ class SyncStandbyManager:
             for _ in range(2):  # The first checkpoint may have begun before the change.
                 self.query("checkpoint", limit_s=CHECKPOINT_TIMEOUT_S)
             self._waits = True
-        self._mark = int(self.query("select pg_current_wal_flush_lsn() - '0/0'::pg_lsn")[0][0])
-        self._effective, self._rule = settings[-1], rule
+        self._effective = settings[-1]
 
     def _is_effective(self, setting: str) -> bool:
         """Return whether the server has loaded the setting. The postmaster does so before it signals the sessions."""
@@ -571,7 +404,3 @@ def replication_role_sql(verifier: str) -> str:
         f" grant connect on database postgres to {ROLE};"
         f" alter role {ROLE} login replication password {literal(verifier)}"
     )
-
-
-def _now_ms() -> int:
-    return time.monotonic_ns() // 1_000_000

@@ -1,4 +1,4 @@
-"""Events and warnings of a PostgreSQL primary about replicas that have stopped replicating or replaying.
+"""Events and warnings of a primary about replicas that have stopped replicating or replaying.
 
 Each incident costs a fixed number of entries in the Raft log, however long it lasts and however the lag changes.
 """
@@ -10,8 +10,8 @@ from typing import Final
 
 from clussvc.model.resources.durability import DELAYED
 from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS, ReplayWatch, ReplicationProgress
+from clussvc.resources.replicas.statuses import Wording, describe_replica
 from clussvc.resources.types.base import Resource
-from clussvc.resources.types.postgresql.replication.status import describe_replica
 
 OUT_OF_SYNC_REPORTED_MS: Final = 5_000
 """How long a replica must be out of sync before the cause becomes an event. A restart or a rewind takes less."""
@@ -31,7 +31,9 @@ class ReplicaAlerts:
         """When each replica left the synchronous set, or None once that has been reported."""
         self._replay: dict[str, ReplayWatch] = {}
 
-    def check_sync(self, progress: ReplicationProgress, in_sync: Collection[str], timeline: int, now_ms: int) -> None:
+    def check_sync(
+        self, progress: ReplicationProgress, in_sync: Collection[str], wording: Wording, now_ms: int
+    ) -> None:
         """Report once why a replica stays outside the synchronous set."""
         self._known = {*self._known, *in_sync, *progress.connected} - self.excluded.keys()
         self._out_of_sync_ms = {node: self._out_of_sync_ms.get(node, now_ms) for node in self._known - set(in_sync)}
@@ -39,7 +41,7 @@ class ReplicaAlerts:
             if since_ms is not None and now_ms - since_ms >= OUT_OF_SYNC_REPORTED_MS:
                 self._out_of_sync_ms[node] = None
                 self._resource.report_event(
-                    f"the replica on {node} {describe_replica(node, timeline, progress)}. It cannot be promoted until"
+                    f"the replica on {node} {describe_replica(node, wording, progress)}. It cannot be promoted until"
                     f" it has caught up. Check the server, the disk and the network of {node}"
                 )
 
@@ -54,11 +56,11 @@ class ReplicaAlerts:
             self._resource.raise_warning(
                 "commits-blocked",
                 f"commits are blocked, because strict mode needs {missing} more of the replicas in sync. Start one, or"
-                f' run: cluster postgresql durability "{self._resource.group_name}" --no-strict --force',
+                f' run: cluster replica durability "{self._resource.group_name}" --no-strict --force',
             )
 
-    def check_replay(self, positions: Mapping[str, tuple[int, int]], now_ms: int) -> None:
-        """Warn of replicas that do not replay their WAL. ``positions`` has the received and the replayed position."""
+    def check_replay(self, positions: Mapping[str, tuple[int, int]], wording: Wording, now_ms: int) -> None:
+        """Warn of replicas that do not replay. ``positions`` has the received and the replayed position."""
         positions = {
             node: each for node, each in positions.items() if not self.excluded.get(node, "").startswith(DELAYED)
         }
@@ -69,9 +71,9 @@ class ReplicaAlerts:
             if self._replay.setdefault(node, ReplayWatch()).is_late(received, replayed, now_ms):
                 self._resource.raise_warning(
                     f"replay {node}",
-                    f"the replica on {node} has not replayed WAL that it received more than"
+                    f"the replica on {node} has not replayed {wording.writes} that it received more than"
                     f" {REPLAY_TIMEOUT_MS // 1000} s ago, so its readers see old data and its promotion would be slow."
-                    " Check pg_is_wal_replay_paused() and the long queries there",
+                    f" {wording.replay_advice}",
                 )
             else:
                 self._resource.clear_warning(f"replay {node}")

@@ -1,0 +1,39 @@
+"""What a replicated service needs: the replica's base class, the primary resource, and helpers for kept data."""
+
+from clussvc.model.resources.durability import Durability
+from clussvc.model.resources.replicas import Primary, ReplicaStatus
+from clussvc.resources.replicas.durability import CommitRule, SyncSet
+from clussvc.resources.replicas.modes import MODE_PROPERTIES, NODE_PROPERTIES
+from clussvc.resources.replicas.replica_lag import Observation, ReplicaConnection
+from clussvc.resources.sdk.replication.keeper import SyncSetKeeper, recorded_set
+from clussvc.resources.sdk.replication.kept_data import KeptData, delete_kept, list_kept, new_label, set_aside
+from clussvc.resources.sdk.switchover import Demotion, is_in_sync, require_current_data
+from clussvc.resources.types.base import Copies
+from clussvc.resources.types.leadership import Leadership, Promotion
+from clussvc.resources.types.replica_type import ReplicaType
+
+__all__ = [
+    "MODE_PROPERTIES",
+    "NODE_PROPERTIES",
+    "CommitRule",
+    "Copies",
+    "Demotion",
+    "Durability",
+    "KeptData",
+    "Leadership",
+    "Observation",
+    "Primary",
+    "Promotion",
+    "ReplicaConnection",
+    "ReplicaStatus",
+    "ReplicaType",
+    "SyncSet",
+    "SyncSetKeeper",
+    "delete_kept",
+    "is_in_sync",
+    "list_kept",
+    "new_label",
+    "recorded_set",
+    "require_current_data",
+    "set_aside",
+]
