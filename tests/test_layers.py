@@ -48,7 +48,7 @@ SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "
 
 MAY_IMPORT = {
     # Core. Every component may also import the model and compat.
-    "membership": {"quorum", "global_update"},  # Regroup counts votes, and its results are updates.
+    "membership": {"quorum", "global_update", "resources"},  # It counts votes, proposes updates, and reads types.
     "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
     "resources": {"nlb", "global_update", "membership"},  # NLB's properties, updates of replicas, subnets.
     "nlb": {"global_update"},  # The hosts of a farm are the instances of a parallel group.

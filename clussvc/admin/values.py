@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from clussvc.admin import named_items
-from clussvc.admin.list_values import items_of, resolve_document_format
+from clussvc.admin.list_values import HEADER_LIST, items_of, resolve_document_format
 from clussvc.api.support.arguments import Assigned
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
@@ -144,8 +144,9 @@ def _whole_changes(
         except ValueError as error:
             return reports.bad_property(owner, name, str(error))
         kind = declared.kind if declared else _undeclared_kind(one, present.get(name), typed=info is not None)
-        if kind == "M" and one.format is None:
-            one = replace(one, parts=items_of(info.name if info else "", _list_name(name), one.text, one.parts))
+        listed = HEADER_LIST if info is None and _list_name(name) == HEADERS else declared
+        if kind == "M" and one.format is None and listed is not None:
+            one = replace(one, parts=items_of(listed, one.text, one.parts))
         secret = name.casefold() in marked or looks_secret(name, one.text) or bool(declared and declared.secret)
         value = with_secrets_kept(_value(one, kind), present.get(name), whole=secret)
         if value is None:

@@ -5,6 +5,7 @@ A test compares this table with the types' own declarations.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
@@ -35,7 +36,13 @@ _TEXT: Final = {"syntax": "text"}
 _SAMBA_SETTINGS: Final = {**_SETTINGS, **_LEVEL_2, "item_start": r"[A-Za-z0-9][A-Za-z0-9_ \t.:*+-]*="}
 
 _ADDRESS: Final[Mapping[str, _Traits]] = {
-    "": _type(Capability.FLOATING_ADDRESS, Capability.INFRASTRUCTURE, Capability.QUICK_RELEASE, Capability.NEEDS_PEERS),
+    "": _type(
+        Capability.FLOATING_ADDRESS,
+        Capability.INFRASTRUCTURE,
+        Capability.QUICK_RELEASE,
+        Capability.NEEDS_PEERS,
+        Capability.CHECKED_PER_NODE,
+    ),
     "ResetConnections": _RELOAD,
     "ResetConnections ProbePort": _LEVEL_2,
 }
@@ -60,17 +67,18 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "LeaseTime": _S,
         "DatabasePath": _RESTART | _PATH,
     },
-    "Distributed Transaction Coordinator": {"Databases": _SETTINGS, "TransactionTimeout": _S},
+    "Distributed Transaction Coordinator": {"Databases": _SETTINGS, "LogPath": _PATH, "TransactionTimeout": _S},
     "File Server": {
-        "": _type(fixed_ports=(445,)),
+        "": _type(fixed_port=445),
         "Domain ComputerName DomainControllers IdMapping IdRange OtherIdRange EncryptData MacClients": _LEVEL_2,
-        "StateFolder": _RESTART,
+        "StateFolder": _RESTART | _PATH,
         "EncryptData Settings": _RELOAD,
         "Settings": _SAMBA_SETTINGS,
     },
     "File Share": {
-        "": _type(fixed_ports=(445,), reloadable=True),
+        "": _type(fixed_port=445, reloadable=True),
         "ShareName Path StateFolder": _RESTART,
+        "Path StateFolder": _PATH,
         "WriteThrough WindowsAcls Streams ShadowCopies MacClients Guest EncryptData": _LEVEL_2,
         "Settings": _SAMBA_SETTINGS,
     },
@@ -85,13 +93,15 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "IP Address": _ADDRESS,
     "IPv6 Address": _ADDRESS,
     "Kernel NFS Share": {
-        "": _type(fixed_ports=(2049,)),
+        "": _type(fixed_port=2049),
         "GracePeriod": _S,
-        "StateFolder": _RESTART,
+        "StateFolder": _RESTART | _PATH,
+        "Path": _PATH,
         "Clients ManageGroups": _LEVEL_2,
     },
     "Leadership": {"": _type(Capability.QUICK_RELEASE), "CopyTimeout": _S},
     "Message Queuing": {
+        "Folder": _PATH,
         "Settings": _SETTINGS,
         "FailIfFull Version DisabledFeatureFlags": _RELOAD,
         "Version DisabledFeatureFlags": _RUNTIME,
@@ -100,6 +110,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "Mirror Replica": {"": _RELOAD, "Port MirrorId": _RESTART, "PeerTimeout": _S, "ResyncRateMB": _MIB},
     "Mirrored Disk": {"": _type(stands_for=DISK_KIND), "Signature": _LEARNED, "Verify Verified": _RELOAD | _RUNTIME},
     "Network Load Balancing": {
+        "": _type(Capability.CHECKED_PER_NODE),
         "AliveMsgPeriod": _MS,
         "TCPConnectionTimeout IPSecConnectionTimeout DrainSeconds": _S,
         "HostStates": {"state": "commanded"},
@@ -112,11 +123,12 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "Services": {**_SETTINGS, "item_start": r"_\S+\._"},
     },
     "NFS Share": {
-        "": _type(fixed_ports=(2049,), reloadable=True),
+        "": _type(fixed_port=2049, reloadable=True),
         "GracePeriod StateFolder Versions Version3Locks Keytab IdmapDomain Settings": _RESTART,
         "ShareAccess Versions Version3Locks SecurityFlavors Keytab IdmapDomain ManageGroups Settings ShareSettings": (
             _LEVEL_2
         ),
+        "Path StateFolder Keytab": _PATH,
         "FurtherShares": _TEXT,
         "GracePeriod": _S,
         "ShareAccess": {**_TEXT, "item_start": r"[\w./-]+\s", "comma_after": r"\([^)]*$"},
@@ -133,6 +145,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "PgBouncer Control": {"": _type(Capability.NEEDS_REPLICAS, reloadable=True), "DrainTimeout PauseTimeout": _MS},
     "Physical Disk": {"": _type(Capability.INFRASTRUCTURE, Capability.RESERVES_DISK), "Signature": _LEARNED},
     "PostgreSQL": {
+        "DataFolder": _PATH,
         "HealthQuery HealthDatabase StopMode Version Initialize": _RELOAD,
         "LogFile": _RESTART,
         "Version": _RUNTIME,
@@ -185,3 +198,14 @@ def with_traits(info: TypeDeclaration) -> TypeDeclaration:
             by_name.setdefault(name, {}).update(traits)
     private = (replace(known, **by_name[known.name]) if known.name in by_name else known for known in info.private)
     return replace(info, private=tuple(private), **table.get("", {}))
+
+
+def later_value(type_name: str, key: str, value: object) -> str:
+    """Describe a value of an NFS type that releases before 0.3.0 refuse; empty if there is none."""
+    items = [str(each).strip() for each in (value if isinstance(value, tuple) else (value,))]
+    if type_name in ("NFS Share", "Kernel NFS Share") and key == "access":
+        names = [each for each in items[::3] if not re.fullmatch(r"(?i)everyone|[\d.]*|.*[:/].*", each)]
+        return f"the client {names[0]!r}, which is not an address, a network or Everyone," if names else ""
+    if type_name == "NFS Share" and key in ("sharename", "furthershares"):
+        return "a share name with a slash" if any("/" in each.partition("=")[0] for each in items) else ""
+    return ""

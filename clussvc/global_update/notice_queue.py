@@ -31,8 +31,9 @@ from clussvc.model.monitor_messages import (
     ResourceNotice,
     WarningChanged,
 )
-from clussvc.model.resources.state_properties import is_state
+from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.redaction import without_secrets
+from clussvc.resources.known_types import type_of
 
 QUEUE_MAX: Final = 1_000
 PER_RESOURCE_MAX: Final = 200
@@ -82,7 +83,7 @@ class NoticeQueue:
         if sum(getattr(waiting, "resource", None) == resource.id for waiting in self._waiting) >= PER_RESOURCE_MAX:
             return
         text = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX] if notice.text else ""
-        update = self._update(notice, resource.type, text)
+        update = self._update(notice, type_of(config, resource), text)
         if allowed_at_level(config, update):
             self._waiting.append(update)
             if isinstance(notice, WarningChanged):
@@ -93,7 +94,7 @@ class NoticeQueue:
         if text and allowed_at_level(config, event := ReportNodeFault(node=self._node, because=because)):
             self._waiting.append(event)
 
-    def _update(self, notice: ResourceNotice, type_name: str, text: str) -> NoticeUpdate:
+    def _update(self, notice: ResourceNotice, info: TypeDeclaration, text: str) -> NoticeUpdate:
         resource, node = notice.resource, self._node
         if isinstance(notice, WarningChanged):
             return SetResourceWarning(resource=resource, node=node, key=notice.key, text=text)
@@ -101,7 +102,7 @@ class NoticeQueue:
             return ReportResourceEvent(resource=resource, node=node, text=text, error=notice.error)
         # State properties must never be rolled back. That could undo, for example, an operator's command to an NLB
         # host, which is stored in such a property.
-        good = {name: value for name, value in notice.last_good.items() if not is_state(type_name, name)}
+        good = {name: value for name, value in notice.last_good.items() if not info.is_state(name)}
         if not good or len(repr((notice.rejected, good))) > VALUES_LENGTH_MAX:
             text = f"it could not reload {', '.join(notice.rejected)}: {text}"
             return ReportResourceEvent(resource=resource, node=node, text=text, error=True)

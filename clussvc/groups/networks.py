@@ -20,30 +20,28 @@ from clussvc.membership.connectivity import (
 from clussvc.model.config import Config, Network, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.resource_type import NODE_ADDRESS
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import InterfaceState
-from clussvc.resources.known_types import find_type
-
-_ADDRESS_TYPES = ("ip address", "ipv6 address")
-_BALANCING = "Network Load Balancing"
+from clussvc.resources.known_types import has_capability, type_of
 
 
 def network_of(config: Config, resource: Resource) -> Network | None:
     """Return the client network that a resource needs, or None if it needs none or the network is unknown."""
-    if resource.type == NODE_ADDRESS:
+    capabilities = type_of(config, resource).capabilities
+    if Capability.OWNER_ADDRESS in capabilities:
         return min((each for each in config.all_networks if each.client), key=lambda each: each.position, default=None)
-    if resource.type.casefold() not in _ADDRESS_TYPES:
+    if Capability.FLOATING_ADDRESS not in capabilities:
         return None
     values = {name.casefold(): value for name, value in resource.private.items()}
     return _find_network(config, str(values.get("network", "")), str(values.get("address", "")))
 
 
 def client_network_of(config: Config, resource: Resource) -> Network | None:
-    """Like :func:`network_of`, but also for a load-balanced cluster, which does not move when its network fails."""
-    if resource.type != _BALANCING:
-        return network_of(config, resource)
-    return _find_network(config, "", str(resource.private.get("ClusterIPAddress", "")).strip())
+    """Like :func:`network_of`, but also for an address that is on all its nodes at once, and so does not move."""
+    for claim in type_of(config, resource).claims:
+        if claim.kind == "address" and claim.everywhere and claim.properties:
+            return _find_network(config, "", str(resource.private.get(claim.properties[0], "")).strip())
+    return network_of(config, resource)
 
 
 def _find_network(config: Config, named: str, address: str) -> Network | None:
@@ -73,7 +71,7 @@ def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict
     """
     private = resource.effective_private
     key = next((name for name in private if name.casefold() == "network"), "")
-    if not key or resource.type.casefold() not in _ADDRESS_TYPES or node not in config.nodes:
+    if not key or not has_capability(config, resource, Capability.FLOATING_ADDRESS) or node not in config.nodes:
         return private
     network = config.network_named(str(private[key]))
     if network is None:
@@ -90,13 +88,12 @@ def client_address(config: Config, node: Node) -> str:
 
 
 def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:
-    """Return the other nodes' names and addresses for a type that declares NEEDS_PEERS, and otherwise nothing.
+    """Return the other nodes' names and addresses if the resource's type needs them.
 
-    Bringing the address online must not make those nodes unreachable. A primary queries their replicas, and a standby
+    Bringing an address online must not make those nodes unreachable. A primary queries their replicas, and a standby
     lets them connect.
     """
-    info = find_type(config, resource.type)
-    if info is None or Capability.NEEDS_PEERS not in info.capabilities:
+    if not has_capability(config, resource, Capability.NEEDS_PEERS):
         return ()
     return tuple(
         (each.name, address) for each in config.nodes.values() if each.id != node for address in each.addresses

@@ -13,25 +13,17 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.resources.config_check import ABSENT_PATHS
-from clussvc.model.resources.mirrors import DISK_TYPES, MIRRORED_DISK, PHYSICAL_DISK
-from clussvc.model.resources.resource_type import ADDRESS_TYPE, NODE_ADDRESS, complete_private, stands_for
+from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import without_content
 from clussvc.resources.dependency import graph_of, is_optional, providers_closure
-from clussvc.resources.known_types import find_type
+from clussvc.resources.known_types import find_type, has_capability, is_disk, type_of
 
 PROVIDERS_MAX: Final = 64
 """Maximum number of providers that are passed on, nearest first. Real dependency trees are much smaller."""
 BYTES_MAX: Final = 131_072
 """Size limit for the properties of all providers together. Properties that do not fit are left out."""
 
-_DATA_DIRECTORIES: Final = {"dhcp service": "DatabasePath", "print spooler": "DefaultSpoolDirectory"}
-"""The property of a type whose readiness depends on the full path, because AppArmor confines its server."""
-_OPAQUE_TYPES: Final = ("Generic Script", "Generic Service", "OCF Agent")
-"""The types that do whatever the administrator's code does."""
-_POOLER_TYPE: Final = "PgBouncer Control"
-"""It runs a checkpoint on the replica that its provider has promoted."""
-NAME_TYPE: Final = "Network Name"
 MULTI_SUBNET_TTL_S: Final = 20
 """The default HostRecordTTL of a name whose address changes with its owner."""
 
@@ -41,16 +33,18 @@ IsOnline = Callable[[ResourceId], bool]
 def readiness_values(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
     """Return the properties for the entry point ``ready``, which is not given the providers.
 
-    The data directory of a confined server is resolved against its disk. The key ABSENT_PATHS is for the inspector.
+    Paths are resolved against the disk, since AppArmor may refuse one. The key ABSENT_PATHS is for the inspector.
     """
     values = without_content(properties_on_node(config, resource, node))
     values[ABSENT_PATHS] = _absent_paths(config, resource, node)
-    name = _DATA_DIRECTORIES.get(resource.type.casefold())
-    if name is None or (info := find_type(config, resource.type)) is None:
-        return values
-    values = complete_private(info, values)
-    point, path = mount_point_of(config, resource, node).rstrip("/"), str(values.get(name, ""))
-    return {**values, name: f"{point}/{path}"} if point and not path.startswith("/") else values
+    info = type_of(config, resource)
+    paths = [known for known in info.private if known.syntax == "path" and known.kind == "S"]
+    point = mount_point_of(config, resource, node).rstrip("/") if paths else ""
+    for known in paths if point else ():
+        path = str(values.get(known.name, known.default or ""))
+        if path and not path.startswith("/"):
+            values[known.name] = f"{point}/{path}"
+    return values
 
 
 def _absent_paths(config: Config, resource: Resource, node: NodeId) -> tuple[str, ...]:
@@ -61,9 +55,10 @@ def _absent_paths(config: Config, resource: Resource, node: NodeId) -> tuple[str
     group = config.groups[resource.group]
     local = named(config, group.firm_local_dependencies + group.soft_local_dependencies)
     paths = []
-    if config.checkpoints or any(name in index_of(config.resources).types for name in DISK_TYPES):
+    one_of_each_type = (config.resources[key] for key in index_of(config.resources).types.values())
+    if config.checkpoints or any(is_disk(config, example) for example in one_of_each_type):
         members = {member.id: member for home in (group, *local) for member in config.resources_of(home.id)}
-        disks = (member for member in members.values() if member.type in DISK_TYPES)
+        disks = (member for member in members.values() if is_disk(config, member))
         sources = [(disk, str(disk.private.get("MountPoint", ""))) for disk in disks]
         sources += [(members[one.resource], one.path) for one in config.checkpoints.values() if one.resource in members]
         paths = [path.rstrip("/") for source, path in sources if path and not _is_online_on(config, source, node)]
@@ -82,12 +77,14 @@ def _is_online_on(config: Config, resource: Resource, node: NodeId) -> bool:
 
 def _may_mount(config: Config, resource: Resource) -> bool:
     info = find_type(config, resource.type)
-    return resource.type in _OPAQUE_TYPES or info is None or bool(info.package)
+    return (
+        info is None or Capability.RUNS_ANY_PROGRAM in info.capabilities or bool(info.package and not info.api_version)
+    )
 
 
 def mount_point_of(config: Config, resource: Resource, node: NodeId) -> str:
     """Return the mount point of the nearest disk on which the resource depends, or an empty string."""
-    disks = (each for each in providers_of(config, resource, node) if each.type in DISK_TYPES)
+    disks = (each for each in providers_of(config, resource, node) if DISK_KIND in (each.type, each.stands_for))
     return str(next((each.private.get("MountPoint", "") for each in disks), ""))
 
 
@@ -98,7 +95,8 @@ def providers_of(
 
     An alternative provider is included only if ``runs`` is true for it, or for a name that publishes all addresses.
     """
-    if resource.type == NAME_TYPE and resource.effective_private.get("RegisterAllProvidersIP") == 1:
+    is_name = has_capability(config, resource, Capability.PUBLISHES_ADDRESSES)
+    if is_name and resource.effective_private.get("RegisterAllProvidersIP") == 1:
         runs = config.resources.__contains__
     specs: list[ProviderSpec] = []
     bytes_left = BYTES_MAX
@@ -109,19 +107,18 @@ def providers_of(
             if size <= bytes_left:
                 private[name] = value
                 bytes_left -= size
-        info = find_type(config, provider.type)
-        address = info is not None and info.name != ADDRESS_TYPE and stands_for(info, ADDRESS_TYPE)
-        substitute = ADDRESS_TYPE if address else PHYSICAL_DISK if provider.type == MIRRORED_DISK else ""
+        substitute = type_of(config, provider).provider_kind
         specs.append(ProviderSpec(name=provider.name, type=provider.type, private=private, stands_for=substitute))
     return tuple(specs)
 
 
 def with_short_ttl(config: Config, resource: Resource, defaults: dict[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return the defaults of a resource's properties, with a short TTL for a name whose address can change."""
-    if resource.type != NAME_TYPE or config.level < 2:
+    if not has_capability(config, resource, Capability.PUBLISHES_ADDRESSES) or config.level < 2:
         return defaults
-    below = providers_closure(graph_of(config.resources_of(resource.group)), (resource.id,))
-    changes = any(config.resources[each].alternatives or config.resources[each].type == NODE_ADDRESS for each in below)
+    closure = providers_closure(graph_of(config.resources_of(resource.group)), (resource.id,))
+    below = (config.resources[key] for key in closure)
+    changes = any(lower.alternatives or has_capability(config, lower, Capability.OWNER_ADDRESS) for lower in below)
     return {**defaults, "HostRecordTTL": MULTI_SUBNET_TTL_S} if changes else defaults
 
 
@@ -135,6 +132,7 @@ def _walk_providers(config: Config, resource: Resource, node: NodeId, runs: IsOn
     replica = _local_replica(config, resource, node)
     if replica is not None:
         yield replica
+    needs_replicas = has_capability(config, resource, Capability.NEEDS_REPLICAS)
     visited = {resource.id}
     level = [resource]
     count = 0
@@ -151,7 +149,7 @@ def _walk_providers(config: Config, resource: Resource, node: NodeId, runs: IsOn
                 count += 1
                 following.append(lower)
                 yield lower
-                if resource.type == _POOLER_TYPE and (replica := _local_replica(config, lower, node)):
+                if needs_replicas and (replica := _local_replica(config, lower, node)):
                     yield replica
         level = following
 
@@ -164,7 +162,7 @@ def _public_values(config: Config, provider: Resource, node: NodeId) -> dict[str
     declared = {known.name.casefold(): known for known in info.private if not known.secret}
     defaults = {known.name: known.default for known in declared.values() if known.default is not None}
     own = properties_on_node(config, provider, node)
-    if info.name == NODE_ADDRESS and node in config.nodes:
+    if Capability.OWNER_ADDRESS in info.capabilities and node in config.nodes:
         return {"Address": client_address(config, config.nodes[node])}
     return {**defaults, **{name: value for name, value in own.items() if name.casefold() in declared}}
 

@@ -15,8 +15,9 @@ from clussvc.resources.connections.tracker import TrackedAddress
 def tracked_addresses(config: Config) -> dict[IPv4Address | IPv6Address, TrackedAddress]:
     """Return them by address. Those of parallel groups are left out, because they do not fail over."""
     found = {}
-    for resource in filter(resets_connections, config.resources.values()) if config.level >= LEVEL else ():
-        if resource.instance_of is None and not config.groups[resource.group].parallel:
+    for resource in config.resources.values() if config.level >= LEVEL else ():
+        is_tracked = resets_connections(config, resource) and resource.instance_of is None
+        if is_tracked and not config.groups[resource.group].parallel:
             # A resource may be created before it has an address.
             with contextlib.suppress(ValueError):
                 address = ip_address(ip_address(str(resource.private.get("Address")).strip()).packed)

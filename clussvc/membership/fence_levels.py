@@ -10,7 +10,8 @@ from typing import Final
 
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.mirrors import PHYSICAL_DISK
+from clussvc.model.resources.traits import Capability
+from clussvc.resources.known_types import has_capability
 
 FENCE_TOGETHER: Final = "FenceTogether"
 """A node's private property that names the devices that share an Order on purpose. Fencing itself ignores it."""
@@ -49,8 +50,8 @@ def device_defect(config: Config, device: FenceDevice) -> str:
     key = next((given[name] for name in names if name in given), "")
     if not re.fullmatch(r"[0-9a-fA-F]{1,16}", key) or not given.get("devices"):
         return f"{agent} needs the parameters devices and key, a hexadecimal number that is unique to the node"
-    reserves = config.quorum.reservations or any(each.type == PHYSICAL_DISK for each in config.resources.values())
-    if agent == "fence_scsi" and reserves:
+    reserves = (has_capability(config, resource, Capability.RESERVES_DISK) for resource in config.resources.values())
+    if agent == "fence_scsi" and (config.quorum.reservations or any(reserves)):
         return "fence_scsi would replace the cluster's own reservations on a Physical Disk or the quorum disk"
     return ""
 

@@ -21,8 +21,8 @@ from clussvc.model.operations import running
 from clussvc.model.patching.runs import patch_runs
 from clussvc.model.problems import Health
 from clussvc.model.resources.deployments import in_effect
-from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.states import ResourceState
+from clussvc.resources.known_types import is_disk
 
 Gauge = tuple[str, str, str, list[tuple[str | float, ...]]]
 """The name, the help text, the label names, and rows of label values followed by the sample value."""
@@ -98,7 +98,7 @@ def _constraint_gauges(found: Assessment) -> Iterator[Gauge]:
 def _local_disks(found: Assessment) -> Iterator[tuple[tuple[str, str], FreeSpace]]:
     config = found.config
     for each in config.resources.values():
-        if each.type in DISK_TYPES and each.state is ResourceState.ONLINE:
+        if is_disk(config, each) and each.state is ResourceState.ONLINE:
             group, point = config.groups[each.group], os.path.realpath(str(each.private.get("MountPoint", "")))
             if group.owned == found.view.node and os.path.ismount(point):
                 with contextlib.suppress(OSError):  # The disk has just failed, which its monitor reports.

@@ -1,4 +1,4 @@
-"""Failure policy of Health Check resources, which replaces the restart policy for them.
+"""Failure policy of checks (``Capability.CHECK``), which replaces the restart policy for them.
 
 A check runs no service, so there is nothing to restart and no crash loop to slow down. It is started again after each
 ``Interval``. The cluster sees one failure, and the state Failed until the check passes again.
@@ -6,11 +6,13 @@ A check runs no service, so there is nothing to restart and no crash loop to slo
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from typing import Final
 
-from clussvc.model.config import Resource
+from clussvc.model.config import Config, Resource
 from clussvc.model.resources.failures import FAILS_ALONE, REPLACED, root_cause
+from clussvc.model.resources.traits import Capability
+from clussvc.resources.known_types import type_of
 from clussvc.resources.restart_policy import (
     DO_NOT_RESTART,
     RESTART_AND_FAIL_OVER,
@@ -19,7 +21,6 @@ from clussvc.resources.restart_policy import (
     count_recent,
 )
 
-HEALTH_CHECK: Final = "Health Check"
 INTERVAL_MS: Final = 1_000
 """The default of the property Interval."""
 
@@ -34,9 +35,14 @@ FAILOVER_AGAIN_MS: Final = 900_000
 """A failover that was denied is requested again after this long."""
 
 
-def applies_to(resource: Resource) -> bool:
+def is_check(config: Config, resource: Resource) -> bool:
     """Return whether the resource is a check that recovers by itself."""
-    return resource.type == HEALTH_CHECK and resource.restart_action != DO_NOT_RESTART
+    return applies_to(resource, type_of(config, resource).capabilities)
+
+
+def applies_to(resource: Resource, capabilities: Container[Capability]) -> bool:
+    """Like :func:`is_check`, given the capabilities of the resource's type."""
+    return Capability.CHECK in capabilities and resource.restart_action != DO_NOT_RESTART
 
 
 def interval_ms(resource: Resource) -> int:
@@ -70,4 +76,5 @@ def decide(resource: Resource, *, alone: bool, spare: bool = False) -> RestartDe
 def needs_trial(old: Mapping[str, object], new: Mapping[str, object]) -> bool:
     """Return whether a change of a check's complete properties could make a passing attempt fail."""
     names = {*old, *new} - {"Interval", "Fall", "Rise", "StartPeriod", "Timeout"}
-    return any(old.get(name) != new.get(name) for name in names) or int(str(new["Timeout"])) < int(str(old["Timeout"]))
+    has_less_time = int(str(new.get("Timeout", 0))) < int(str(old.get("Timeout", 0)))
+    return has_less_time or any(old.get(name) != new.get(name) for name in names)

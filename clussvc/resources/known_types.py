@@ -10,8 +10,14 @@ from clussvc.compat.type_traits import with_traits
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration, check_kinds, missing_values
-from clussvc.model.resources.traits import Capability
+from clussvc.model.resources.resource_type import (
+    RegisteredType,
+    TypeDeclaration,
+    check_kinds,
+    missing_values,
+    stands_for,
+)
+from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.settings import RESOURCE_TYPES_MAX
 
 _effective: Final[dict[int, tuple[RegisteredType, TypeDeclaration]]] = {}
@@ -38,13 +44,18 @@ def find_type(config: Config, name: str) -> TypeDeclaration | None:
 
 
 def type_of(config: Config, resource: Resource) -> TypeDeclaration:
-    """Return the declaration of a resource's type, or one without properties if the type is unknown."""
-    return find_type(config, resource.type) or TypeDeclaration(name=resource.type, description="")
+    """Return the declaration of a resource's type, or one without properties if the type is not registered."""
+    return find_type(config, resource.type) or with_traits(TypeDeclaration(name=resource.type, description=""))
 
 
 def has_capability(config: Config, resource: Resource, capability: Capability) -> bool:
     """Return whether the type of the resource declares the capability."""
     return capability in type_of(config, resource).capabilities
+
+
+def is_disk(config: Config, resource: Resource) -> bool:
+    """Return whether the resource mounts a file system at its MountPoint."""
+    return stands_for(type_of(config, resource), DISK_KIND)
 
 
 def type_names(config: Config) -> list[str]:

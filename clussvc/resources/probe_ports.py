@@ -7,28 +7,27 @@ from typing import Final
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.known_settings import SettingProblem
-from clussvc.resources.known_types import find_type
+from clussvc.resources.known_types import has_capability, type_of
 
-ADDRESS_TYPES: Final = ("IP Address", "IPv6 Address")
 PROBE_PORT: Final = "ProbePort"
 EPHEMERAL_PORT_MIN: Final = 32_768
 """The start of the range that Linux gives to outgoing connections by default."""
-WELL_KNOWN_PORTS: Final = {"File Server": 445, "File Share": 445, "NFS Share": 2049, "Kernel NFS Share": 2049}
-"""The TCP ports of types that have no property for them."""
 CLUSTER_PORTS: Final = {"consoleport": "web console", "metricsport": "metrics"}
 """The private cluster properties that name a TCP port, each with its purpose."""
 
 
-def probe_port_of(resource: Resource) -> int:
+def probe_port_of(config: Config, resource: Resource) -> int:
     """Return the probe port of an address, or 0."""
-    return _number(resource.private.get(PROBE_PORT)) if resource.type in ADDRESS_TYPES else 0
+    port = _number(resource.private.get(PROBE_PORT))
+    return port if port and has_capability(config, resource, Capability.FLOATING_ADDRESS) else 0
 
 
-def probe_port_notes(before: Resource | None, after: Resource) -> Iterator[str]:
+def probe_port_notes(config: Config, before: Resource | None, after: Resource) -> Iterator[str]:
     """Yield a warning if a change sets a probe port that an outgoing connection can take."""
-    port = probe_port_of(after)
-    if port >= EPHEMERAL_PORT_MIN and (before is None or port != probe_port_of(before)):
+    port = probe_port_of(config, after)
+    if port >= EPHEMERAL_PORT_MIN and (before is None or port != probe_port_of(config, before)):
         yield (
             f"Resource {after.name!r} fails to start while an outgoing connection uses port {port}. Choose a "
             f"{PROBE_PORT} below {EPHEMERAL_PORT_MIN}, or reserve it in net.ipv4.ip_local_reserved_ports."
@@ -41,19 +40,16 @@ def probe_port_mistakes(config: Config, owner: Config | Resource) -> Iterator[Se
         for name, value in owner.private.items():
             if name.casefold() in CLUSTER_PORTS:
                 yield from _taken_by_probe(config, name, _number(value), None)
-    elif port := probe_port_of(owner):
-        if config.level < 2:
-            reason = "it needs functional level 2; upgrade all nodes, then run 'cluster upgrade finish'"
-            yield SettingProblem(name=PROBE_PORT, reason=reason)
-        elif user := next(_users(config, owner, port), ""):
+    elif port := probe_port_of(config, owner):
+        if user := next(_users(config, owner, port), ""):
             yield SettingProblem(name=PROBE_PORT, reason=f"port {port} is used by {user}; choose another port")
     else:
-        yield from _taken_by_probe(config, "Port", _server_port(config, owner), owner)
+        yield from _taken_by_probe(config, "Port", server_port(config, owner), owner)
 
 
 def _taken_by_probe(config: Config, name: str, port: int, server: Resource | None) -> Iterator[SettingProblem]:
     for other in config.resources.values() if port else ():
-        if probe_port_of(other) == port and (server is None or _may_meet(config, server, other)):
+        if probe_port_of(config, other) == port and (server is None or _may_meet(config, server, other)):
             reason = f"port {port} is the ProbePort of resource {other.name!r}; choose another port"
             yield SettingProblem(name=name, reason=reason)
             return
@@ -67,7 +63,7 @@ def _users(config: Config, address: Resource, port: int) -> Iterator[str]:
             yield f"the cluster property {name}"
     for other in config.resources.values():
         # An IPv4 and an IPv6 address listen on separate sockets, so they can have the same port.
-        theirs = probe_port_of(other) if other.type == address.type else _server_port(config, other)
+        theirs = probe_port_of(config, other) if other.type == address.type else server_port(config, other)
         if theirs == port and _may_meet(config, address, other):
             yield f"resource {other.name!r}"
 
@@ -79,10 +75,10 @@ def _may_meet(config: Config, one: Resource, other: Resource) -> bool:
     return not set(one.possible_owners or config.nodes).isdisjoint(other.possible_owners or config.nodes)
 
 
-def _server_port(config: Config, resource: Resource) -> int:
-    info = find_type(config, resource.type)
-    values = complete_private(info, resource.private) if info else resource.private
-    return _number(values.get("Port", WELL_KNOWN_PORTS.get(resource.type)))
+def server_port(config: Config, resource: Resource) -> int:
+    """Return the TCP port on which a resource listens, or 0."""
+    info = type_of(config, resource)
+    return _number(complete_private(info, resource.private).get("Port", info.fixed_port))
 
 
 def _number(value: object) -> int:

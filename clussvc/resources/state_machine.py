@@ -210,7 +210,14 @@ class LocalResource:
             self.state = ResourceState.OFFLINE_PENDING
 
     def handle_report(
-        self, report: ResourceReported, resource: Resource, now_ms: int, *, alone: bool = False, spare: bool = False
+        self,
+        report: ResourceReported,
+        resource: Resource,
+        now_ms: int,
+        *,
+        alone: bool = False,
+        spare: bool = False,
+        is_check: bool = False,
     ) -> None:
         """Apply a report from the monitor. With ``alone``, a failed start does not make the group fail over. ``spare``
         means that another alternative replaces the resource.
@@ -240,6 +247,7 @@ class LocalResource:
                         now_ms,
                         terminated=report.terminated,
                         alone=alone and not started,
+                        is_check=is_check,
                         spare=spare,
                     )
                 elif report.terminated:
@@ -268,8 +276,9 @@ class LocalResource:
         terminated: bool,
         alone: bool = False,
         spare: bool = False,
+        is_check: bool = False,
     ) -> None:
-        """Record a failure and apply the restart policy."""
+        """Record a failure and apply the restart policy, or that of checks."""
         detail = detail[:DETAIL_LENGTH_MAX]
         was_online = self.state is ResourceState.ONLINE
         self.start_reason = StateChangeReason.RESTART
@@ -277,7 +286,7 @@ class LocalResource:
         self.state, self.detail, self.last_failure = ResourceState.FAILED, detail, detail
         self.dirty = not terminated
         self.terminating = False
-        if check_policy.applies_to(resource):
+        if is_check:
             self._retry_check(resource, now_ms, alone=alone, spare=spare)
         else:
             self._apply_restart_policy(detail, resource, now_ms, alone=alone, spare=spare)

@@ -17,7 +17,7 @@ from clussvc.global_update.result import Accepted
 from clussvc.global_update.updates import NodeDown
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.state_properties import survives_recovery
+from clussvc.resources.known_types import type_of
 from clussvc.setup.backup import Backup
 from clussvc.setup.bootstrap import Bootstrap, raise_boot, refuse_second_cluster, write_keys
 from clussvc.setup.forced_start import StoredState, begin_alone
@@ -104,7 +104,8 @@ def without_stale_state(config: Config) -> Config:
     """Drop the private state that resources had stored at the time of the backup, where it would now mislead them."""
     resources = {}
     for key, each in config.resources.items():
-        private = {name: value for name, value in each.private.items() if survives_recovery(each.type, name)}
+        info = type_of(config, each)
+        private = {name: value for name, value in each.private.items() if info.state_of(name) != "volatile"}
         resources[key] = replace(each, private=private)
     return replace(config, resources=resources)
 

@@ -126,12 +126,13 @@ def common_field(known: PropertyDef) -> Field:
 def private_field(declared: Mapping[str, Any]) -> Field:
     """Describe a private property, given its declaration from ``ResourceType.types``."""
     name, doc, required = declared["name"], declared["doc"], declared["required"]
+    label = declared.get("label", "")
     if name.casefold() in FILE_LISTS:
         doc += " To change them, apply a YAML file, or use 'cluster resource add-file'."
     if declared["secret"] and declared["kind"] != "M":
-        return Field(name=name, control="secret", help=doc, required=required)
+        return Field(name=name, control="secret", help=doc, required=required, label=label)
     made = _field(name, declared["kind"], doc, declared["default"], declared["maximum"], required=required)
-    return _with_quantity(made, units.declared(declared))
+    return replace(_with_quantity(made, units.declared(declared)), label=label)
 
 
 def _with_quantity(field: Field, quantity: units.Quantity) -> Field:

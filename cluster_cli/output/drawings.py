@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from html import escape
 from typing import Any, Final
 
+from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.user_input.text import sanitize
 
 WIDTH, HEIGHT, GAP = 200, 48, 28
@@ -52,7 +53,7 @@ def disks(resources: Rows) -> str:
     boxes: dict[object, Box] = {}
     for number, each in enumerate(one for one in resources if one["disks"]):
         # A Physical Disk claims its one disk twice: by its path, and then by the UUID of its file system.
-        own = each["disks"][:1] if each["type"] == "Physical Disk" else each["disks"]
+        own = each["disks"][:1] if each["type"] == DISK_KIND else each["disks"]
         boxes |= {disk: Box(disk.rpartition("/")[2], "disk", "") for disk in own}
         boxes[number] = Box(each["name"], f"on {each['node']}", each["state"], own)
     return to_svg(boxes)

@@ -27,7 +27,8 @@ from clussvc.api.support.arguments import Assigned
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.mirrors import PHYSICAL_DISK
-from clussvc.model.resources.resource_type import ADDRESS_TYPE, RESET_CONNECTIONS
+from clussvc.model.resources.resource_type import RESET_CONNECTIONS
+from clussvc.model.resources.traits import ADDRESS_KIND
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.session import CommandFailed
 
@@ -135,7 +136,7 @@ class Template:
         parts = [one for part in self.resources for one in self._expanded(part, known)]
         created: list[Change] = []
         for one in parts:
-            resets = self.reset_connections and level >= 2 and one.part.type in (ADDRESS_TYPE, "IPv6 Address")
+            resets = self.reset_connections and level >= 2 and one.part.type in (ADDRESS_KIND, "IPv6 Address")
             texts = {**one.part.private, RESET_CONNECTIONS: 1} if resets else one.part.private
             private = [_assigned(each, _substituted(str(text), one.known)) for each, text in texts.items()]
             private += _optional_properties(one)

@@ -17,15 +17,15 @@ from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import TypeDeclaration, complete_private
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.nlb.balancers import MASTER_REMEDY, master_problem
 from clussvc.nlb.config.properties import AGREED_PROPERTIES, RESTART_PROPERTIES
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
-from clussvc.resources.check_policy import HEALTH_CHECK, needs_trial
+from clussvc.resources.check_policy import needs_trial
 from clussvc.resources.known_types import find_type
-from clussvc.resources.reloading import needing_restart
 
 _DECIDED_BY: Final = {"Generic Script": "script", "OCF Agent": "agent"}
 """The built-in types whose ability to reload depends on a program of the administrator."""
@@ -47,12 +47,12 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
         return
     subject, names = f"Resource {resource.name!r}", ", ".join(changed)
     restart = restart_command(config, resource)
-    decider = _DECIDED_BY.get(resource.type, "type" if info.package else "")
+    decider = _DECIDED_BY.get(resource.type, "type" if info.package and not info.declares_reloading else "")
     if resource.type == BALANCING:
         yield from _farm_notes(config, desired, changed)
     elif info.property_named(RELOAD_REQUEST) and new.get(RELOAD_SIGNAL) and set(changed) <= set(RELOADED_ON_REQUEST):
         yield f"{subject} needs a reload to apply {names}: {command('resource', 'reload', resource.name)}"
-    elif Remark.CANNOT_RELOAD in remarks or (not decider and needing_restart(resource.type, changed)):
+    elif Remark.CANNOT_RELOAD in remarks or (not decider and info.needing_restart(changed)):
         undone = all(any(each.awaits_restart_for(name) for each in running) for name in changed)
         unless = " No restart is needed if you have changed it back to the value in use." if undone else ""
         step = "" if Remark.WARNING in remarks else f" To restart it: {restart}"
@@ -66,7 +66,7 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
         )
     elif resource.type == REPLICA_TYPE and "Settings" in changed and Remark.RELOADS not in remarks:
         yield from _server_restart_notes(config, resource, remarks)
-    elif resource.type == HEALTH_CHECK and needs_trial(old, new):
+    elif Capability.CHECK in info.capabilities and needs_trial(old, new):
         yield (
             f"{subject} applies {names} now where the changed check passes. Where it does not, an online check keeps "
             "the previous values, and status reports that."

@@ -26,7 +26,7 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
-from clussvc.resources.later_properties import needs_level_3
+from clussvc.resources.known_types import find_type
 
 NOTES_MAX: Final = 10
 _DECIDE_FEASIBILITY: Final = frozenset({"uses", "limits", "firmlocaldependencies", "strictantiaffinity"})
@@ -49,7 +49,9 @@ def _sets_level_3_property(config: Config, update: Update) -> bool:
         type_name = config.resources[update.resource].type
     else:
         return False
-    return any(needs_level_3(type_name, name) for name, value in update.private.items() if value is not None)
+    info = find_type(config, type_name)
+    given = {name.casefold() for name, value in update.private.items() if value is not None}
+    return info is not None and any(known.level >= 3 and known.name.casefold() in given for known in info.private)
 
 
 def _changed_properties(update: Update) -> Iterator[tuple[str, str]]:

@@ -17,8 +17,8 @@ from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.operations import Lock, find_holder, running
 from clussvc.model.reports import Report
-from clussvc.model.resources.state_properties import is_state
 from clussvc.model.suggestions import command
+from clussvc.resources.known_types import type_of
 
 _TIMING_PROPERTIES = {"timingprofile", "minimumlease", "maximumlease"}
 _NOT_CONFIGURATION = {"persistentstate", "maintenancemode"}
@@ -85,7 +85,7 @@ def _configures(config: Config, update: Update) -> bool:
     if not isinstance(update, updates.SetGroupProperties | updates.SetResourceProperties):
         return isinstance(update, _CONFIGURING)
     resource = config.resources.get(update.resource) if isinstance(update, updates.SetResourceProperties) else None
-    private = [name for name in update.private if resource is None or not is_state(resource.type, name)]
+    private = [name for name in update.private if resource is None or not type_of(config, resource).is_state(name)]
     return bool(private or {name.casefold() for name in update.common} - _NOT_CONFIGURATION)
 
 

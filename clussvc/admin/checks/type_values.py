@@ -17,7 +17,7 @@ from clussvc.admin.checks.change_effects import effect_notes
 from clussvc.admin.checks.domain_accounts import local_account_notes
 from clussvc.admin.checks.postgresql import postgresql_refusal
 from clussvc.admin.checks.property_mistakes import mistake_refusal
-from clussvc.admin.list_values import FREE_TEXT_LISTS, how_to_quote
+from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
 from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
 from clussvc.global_update.object_values import secret_texts
@@ -30,12 +30,13 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import without_outcome
 from clussvc.model.reports import Report, bad_property
-from clussvc.model.resources.config_check import INTERFACE_PROPERTIES, Remark, split_remarks
+from clussvc.model.resources.config_check import Remark, split_remarks
 from clussvc.model.resources.ocf_agents import INSTANCE
-from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.resources.resource_type import TypeDeclaration, complete_private
+from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
-from clussvc.resources.known_types import check_private, find_type
+from clussvc.resources.known_types import check_private, find_type, has_capability
 from clussvc.resources.probe_ports import probe_port_notes
 
 
@@ -51,7 +52,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
     for resource, _ in _changed_resources(config, update):
         notes += effect_notes(config, resource, remarks.get(resource.id, {}))
         notes += local_account_notes(config, resource) if refusal is None else ()
-        notes += probe_port_notes(config.resources.get(resource.id), resource)
+        notes += probe_port_notes(config, config.resources.get(resource.id), resource)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
         notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
         return None
@@ -102,7 +103,7 @@ def _first_objection(
         if problems:
             named = ", ".join(_wrong_names(names, problems))[:255]
             reason = "; ".join(each.removeprefix(f"{named}: ") for each in problems)
-            return bad_property(owner, named, reason + _quoting_hint(resource, names))
+            return bad_property(owner, named, reason + _quoting_hint(info, resource, names))
     return None
 
 
@@ -115,17 +116,16 @@ def _wrong_names(names: Sequence[str], problems: Sequence[str]) -> Sequence[str]
     return [name for name in names if name != INSTANCE] or names
 
 
-def _quoting_hint(resource: Resource, names: tuple[str, ...]) -> str:
+def _quoting_hint(info: TypeDeclaration, resource: Resource, names: tuple[str, ...]) -> str:
     """Return a hint on quoting commas, if a list with several items was refused."""
-    lists = (name for name in names if isinstance(value := resource.private.get(name), tuple) and len(value) > 1)
-    name = next((each for each in lists if each in FREE_TEXT_LISTS), None)
-    if name is None:
-        return ""
-    items = resource.private[name]
-    # Samba's lists are split only before NAME=. With spaces around it, that is a parameter and not part of a value.
-    if resource.type in ("File Server", "File Share") and isinstance(items, tuple) and all(" = " in x for x in items):
-        return ""
-    return f". {how_to_quote(name)}"
+    for known in filter(has_commas, filter(None, map(info.property_named, names))):
+        items = resource.private.get(known.name)
+        if not isinstance(items, tuple) or len(items) < 2:
+            continue
+        # With spaces around "=", a fragment is a setting and not part of a value.
+        if not (known.item_start and all(" = " in item for item in items)):
+            return f". {how_to_quote(known.name)}"
+    return ""
 
 
 def _server_problems(
@@ -135,7 +135,7 @@ def _server_problems(
     if resource.group not in config.groups:
         return ()
     desired = with_resources(config, [resource])
-    if resource.type in INTERFACE_PROPERTIES:
+    if has_capability(config, resource, Capability.CHECKED_PER_NODE):
         return _problems_everywhere(access, desired, resource, names, notes)
     if resource.type == REPLICA_TYPE and any(name.casefold().startswith("tls") for name in names):
         return _problems_everywhere(access, desired, resource, names, notes)  # Each node has its own certificate.

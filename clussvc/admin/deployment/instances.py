@@ -84,9 +84,11 @@ def replacement(config: Config, group: Group, start: Collection[str], stop: Coll
         return [member for member in members if config.resources[member.instance_of or member.id].name in names]
 
     staying = [member for member in members if member.persistent_state and member not in named(stop)]
-    restarted = [member for member in staying if needs_restart(member) or member.state is ResourceState.FAILED]
+    restarted = [member for member in staying if needs_restart(config, member) or member.state is ResourceState.FAILED]
     if restarted:
-        restarted += [check for check in checks_to_restart(members) if check in staying and check not in restarted]
+        restarted += [
+            check for check in checks_to_restart(config, members) if check in staying and check not in restarted
+        ]
     return [
         updates.PinValues(resources=tuple(member.id for member in members if member.pinned)),
         *(updates.RestartResources(group=group.id, resource=member.id) for member in restarted),

@@ -15,7 +15,7 @@ from clussvc.admin.document.layout import LEFT_OUT, PARAMETERS, RESOURCES, TYPE,
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.model.config import Config, Resource
 from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE
-from clussvc.model.resources.state_properties import file_may_remove
+from clussvc.resources.known_types import type_of
 
 
 def given_names(groups: Plain) -> dict[str, list[str]]:
@@ -66,7 +66,7 @@ def _omissions(config: Config, groups: Plain) -> Iterator[tuple[Resource, Plain,
             continue
         named = _given(entry) | {secret.casefold() for secret in _left_out(entry)}
         named |= {INSTANCE.casefold()} if resource.type == OCF_TYPE else set()
-        removable = (key for key in sorted(resource.private) if file_may_remove(resource.type, key))
+        removable = filter(type_of(config, resource).file_may_remove, sorted(resource.private))
         if omitted := [key for key in removable if key.casefold() not in named]:
             yield resource, entry, omitted
 

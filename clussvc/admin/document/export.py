@@ -33,8 +33,8 @@ from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Resource
 from clussvc.model.properties import find_property, kind_of
 from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType
-from clussvc.model.resources.state_properties import is_state
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, as_document, items_from_document
+from clussvc.resources.known_types import type_of
 
 
 def document_of(config: Config, *, reveal: bool = False) -> Plain:
@@ -79,8 +79,8 @@ def with_secrets(config: Config) -> Plain:
     return document_of(config, reveal=True)
 
 
-def _is_state(item: ConfigObject, name: str) -> bool:
-    return isinstance(item, Resource) and is_state(item.type, name)
+def _is_state(config: Config, item: ConfigObject, name: str) -> bool:
+    return isinstance(item, Resource) and type_of(config, item).is_state(name)
 
 
 def _private_value(item: ConfigObject, name: str, value: Any) -> Any:
@@ -103,7 +103,7 @@ def entry_of(config: Config, item: ConfigObject, *, reveal: bool = False) -> Pla
     private, secrets = {}, frozenset() if reveal else secrets_of(config, item)
     kind = kind_of(item.effective if isinstance(item, RegisteredType) else item)
     for name, value in values_of(config, item).items():
-        if name in secrets or (name.startswith(PRIVATE) and _is_state(item, name.removeprefix(PRIVATE))):
+        if name in secrets or (name.startswith(PRIVATE) and _is_state(config, item, name.removeprefix(PRIVATE))):
             continue
         if name.startswith(PRIVATE):
             private[name.removeprefix(PRIVATE)] = _private_value(item, name.removeprefix(PRIVATE), value)

@@ -55,13 +55,12 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
-from clussvc.model.resources.state_properties import file_may_remove, file_may_set
 from clussvc.model.settings import Timing
 from clussvc.model.user_input.foreign_keys import hint_for
 from clussvc.model.user_input.programs import FILE_LISTS
 from clussvc.resources.checkpoints import normalize_path
 from clussvc.resources.dependency import disabled_resources
-from clussvc.resources.known_types import find_type
+from clussvc.resources.known_types import find_type, type_of
 
 
 def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[tuple[str, str]] = ()) -> list[Change]:
@@ -384,7 +383,8 @@ class _Planner:
         if isinstance(item, RegisteredType) and self._prune:
             common |= dict.fromkeys(_without(entry_of(self._config, item), PARAMETERS, LEFT_OUT, *given))
         wanted = self._private(item, private, {*map(str.casefold, _texts(entry.get(LEFT_OUT)))}, whole=whole)
-        return common, {name: one for name, one in wanted if _file_decides(item, name, removing=one is None)}
+        decided = {name: one for name, one in wanted if _file_decides(self._config, item, name, removing=one is None)}
+        return common, decided
 
     def _private(
         self, item: ConfigObject, entry: Plain, hidden: set[str], *, whole: bool
@@ -441,14 +441,14 @@ def _property_batches(item: ConfigObject, wanted: Mapping[str, Assigned | None])
     return property_batches({name: 0 if name.casefold() in FILE_LISTS else size for name, size in sizes.items()})
 
 
-def _file_decides(item: ConfigObject, name: str, *, removing: bool) -> bool:
+def _file_decides(config: Config, item: ConfigObject, name: str, *, removing: bool) -> bool:
     """Return whether a document may change this private property. Some are maintained by the resource itself."""
     if not isinstance(item, Resource):
         return True
     if removing:
-        return file_may_remove(item.type, name)
+        return type_of(config, item).file_may_remove(name)
     present = next((value for key, value in item.private.items() if key.casefold() == name.casefold()), None)
-    return file_may_set(item.type, name, present)
+    return type_of(config, item).file_may_set(name, present)
 
 
 def _differs(item: Any, name: str, one: Assigned | None) -> bool:

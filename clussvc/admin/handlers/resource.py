@@ -44,11 +44,11 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.dependency_expression import parse_expression
-from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.security.access_lists import SECURITY
 from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL
 from clussvc.resources.checkpoints import checkpoints_of, counted_size, normalize_path, unsaved_warnings
+from clussvc.resources.known_types import is_disk
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import ResourceLogPage
@@ -250,7 +250,7 @@ class ResourceHandler(Handler):
         resource, paths = self.resource(name), [*map(normalize_path, paths)]
         for path in paths:
             for disk in self.config.resources.values():
-                point = str(disk.private.get("MountPoint", "")) if disk.type in DISK_TYPES else ""
+                point = str(disk.private.get("MountPoint", "")) if is_disk(self.config, disk) else ""
                 if point and f"{path}/".startswith(f"{point.rstrip('/')}/"):
                     raise Refused(
                         bad_argument(

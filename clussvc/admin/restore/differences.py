@@ -8,10 +8,11 @@ from typing import Final
 from clussvc.admin.document import document_of
 from clussvc.admin.document.layout import AGENT, ATTRIBUTES, CLUSTER, LEFT_OUT, PARAMETERS, RESOURCES, TYPE, Plain
 from clussvc.global_update.object_values import NODE
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config
 from clussvc.model.resources.ocf_agents import INSTANCE
-from clussvc.model.resources.state_properties import COMMANDED, file_may_remove
 from clussvc.model.security.secrets import SECRET_PROPERTIES, masked_text
+from clussvc.resources.known_types import find_type, type_of
 
 _TYPES: Final = "resource types"
 
@@ -37,10 +38,11 @@ def reset_later_values(config: Config, document: Plain) -> list[str]:
         parameters = then.setdefault(PARAMETERS, {})
         known = {name.casefold() for name in parameters}
         kept += [f"the secret {name} of {label}" for name in now.get(LEFT_OUT, ()) if name.casefold() not in known]
+        info = find_type(config, resolve_alias(now[TYPE], config.types)) if TYPE in now else None
         for name in now.get(PARAMETERS, ()):
             if name.casefold() in known:
                 continue
-            if TYPE in now and (name == INSTANCE or not file_may_remove(now[TYPE], name)):
+            if info is not None and (name == INSTANCE or not info.file_may_remove(name)):
                 kept.append(f"{name} of {label}")
             else:
                 parameters[name] = None
@@ -83,9 +85,10 @@ def fixed_settings(config: Config) -> dict[str, str]:
         "the number of objects in maintenance mode": str(len(config.holds)),
     }
     for resource in config.resources.values():
-        for name in COMMANDED.get(resource.type, ()) if resource.instance_of is None else ():
-            value = resource.private.get(name)
-            lists[f"{name} of resource {resource.name}"] = list(value) if isinstance(value, tuple) else []
+        commanded = [known.name for known in type_of(config, resource).private if known.state == "commanded"]
+        for name in commanded if resource.instance_of is None else ():
+            value = resource.private.get(name, ())
+            lists[f"{name} of resource {resource.name}"] = list(value) if isinstance(value, tuple) else [str(value)]
     return settings | {f"the list of {name}": ", ".join(sorted(items)) or "empty" for name, items in lists.items()}
 
 

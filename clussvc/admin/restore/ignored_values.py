@@ -8,8 +8,8 @@ from typing import Any
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES
 from clussvc.codec import to_plain
 from clussvc.model.config import Config
-from clussvc.model.resources.state_properties import file_may_set
 from clussvc.model.suggestions import command
+from clussvc.resources.known_types import type_of
 
 
 def ignored_values(config: Config, document: Mapping[str, Any]) -> Iterator[str]:
@@ -19,10 +19,11 @@ def ignored_values(config: Config, document: Mapping[str, Any]) -> Iterator[str]
             resource = config.resource_named(name)
             if resource is None:
                 continue
+            info = type_of(config, resource)
             stored = {key.casefold(): value for key, value in resource.private.items()}
             for key, value in ((entry or {}).get(PARAMETERS) or {}).items():
                 present = stored.get(key.casefold())
-                if not file_may_set(resource.type, key, present) and str(value) != str(to_plain(present)):
+                if not info.file_may_set(key, present) and str(value) != str(to_plain(present)):
                     yield (
                         f"{key} of resource {name!r} was not applied, because the resource maintains it."
                         f" To change it anyway: {command('resource', 'set', name)} {key}=VALUE"

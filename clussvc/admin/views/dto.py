@@ -32,6 +32,7 @@ from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.resources.conditions import DURABILITY, code_in
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.settings import base_timing, disk_timing
 from clussvc.model.sites import displayed_site
@@ -114,7 +115,7 @@ def cluster_of(config: Config, view: LiveView) -> ClusterRow:
 
 _QUORUM_TYPES: Final = {
     QuorumKind.MAJORITY: "Majority Node Set",
-    QuorumKind.DISK: "Physical Disk",
+    QuorumKind.DISK: DISK_KIND,
     QuorumKind.LOCAL: "Local Quorum",
 }
 """The MSCS resource type for each kind of quorum."""
@@ -301,25 +302,27 @@ def type_of(info: TypeDeclaration) -> TypeRow:
         "quorum_capable": info.quorum_capable,
         "version": info.version,
         "package": info.package,
-        "private": [private_info_of(known, info.unit_of(known)) for known in info.private],
+        "private": [private_info_of(info, known) for known in info.private],
     }
     if aliases := aliases_of(info.name):
         row["aliases"] = list(aliases)
     return row
 
 
-def private_info_of(info: PropertyInfo, unit: str) -> DeclaredProperty:
+def private_info_of(info: TypeDeclaration, known: PropertyInfo) -> DeclaredProperty:
     """Describe the declaration of a private property."""
     return {
-        "name": info.name,
-        "kind": info.kind,
-        "required": info.required,
-        "default": value_of(info.default) if info.default is not None else None,
-        "secret": info.secret,
-        "minimum": info.minimum,
-        "maximum": info.maximum,
-        "doc": info.doc,
-        "unit": unit,
+        "name": known.name,
+        "kind": known.kind,
+        "required": known.required,
+        "default": value_of(known.default) if known.default is not None else None,
+        "secret": known.secret,
+        "minimum": known.minimum,
+        "maximum": known.maximum,
+        "doc": known.doc,
+        "unit": info.unit_of(known),
+        "label": known.label,
+        "state": info.state_of(known.name),
     }
 
 

@@ -168,6 +168,8 @@ class DeclaredProperty(TypedDict):
     maximum: int
     doc: str
     unit: str
+    label: str
+    state: str
 
 
 class TypeRow(_Classified):

@@ -120,7 +120,7 @@ def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[
             step = _step_after_recovery(config, group, resource, record)
         elif operation == "stop":
             step = f"Stop it by hand on {node}, or reboot {node}. The group cannot move until then."
-        elif check_policy.applies_to(resource) and not group.halted:
+        elif check_policy.is_check(config, resource) and not group.halted:
             step = f"Fix the cause on {node}. The check then recovers by itself."
         else:
             step = _step_while_failing(config, group, resource, node)

@@ -22,7 +22,7 @@ from clussvc.model.reports import Report, claimed_twice
 from clussvc.model.resources.resource_type import TypeDeclaration, claimed, complete_private
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.resources.dependency import graph_of, providers_closure
-from clussvc.resources.known_types import find_type
+from clussvc.resources.known_types import find_type, type_of
 
 Claimed = Mapping[tuple[str, str], bool]
 """Maps the kind and text of each claimed item to whether all nodes that run the resource use it at once."""
@@ -47,7 +47,7 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
             continue
         theirs = _claimed_by(config, other)
         for item in sorted(theirs.keys() & mine.keys()):
-            if config.level >= 2 and _are_on_different_disks(resource, other, item[1]):
+            if config.level >= 2 and _are_on_different_disks(config, resource, other, item[1]):
                 continue
             owner = f"resource {other.name!r}, which is of type {other.type}"
             return claimed_twice(resource.name, *item, owner, shared=mine[item] or theirs[item])
@@ -59,9 +59,18 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
     return None
 
 
-def _are_on_different_disks(one: Resource, other: Resource, path: str) -> bool:
-    """Whether both name a disk image by a relative path, which starts at a Physical Disk of each one's own group."""
-    return one.type == other.type == "Virtual Machine" and not path.startswith("/") and one.group != other.group
+def _are_on_different_disks(config: Config, one: Resource, other: Resource, path: str) -> bool:
+    """Whether both name a disk image by a relative path, which starts at a disk of each one's own group."""
+    is_relative = (
+        not path.startswith("/") and _claims_as_path(config, one, path) and _claims_as_path(config, other, path)
+    )
+    return is_relative and one.group != other.group
+
+
+def _claims_as_path(config: Config, resource: Resource, text: str) -> bool:
+    info = type_of(config, resource)
+    paths = {known.name for known in info.private if known.syntax == "path"}
+    return any(item == text and paths.issuperset(claim.properties) for claim, item in claimed(info, resource.private))
 
 
 def check_ports(config: Config, wanted: Sequence[Resource]) -> Report | None:

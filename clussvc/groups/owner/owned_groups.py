@@ -34,7 +34,7 @@ from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import Suspension, begin_suspension, suspension_limit_ms
 from clussvc.groups.owner.write_through import with_dirsync
 from clussvc.groups.promotion import primary_address, replica_context
-from clussvc.groups.providers import NAME_TYPE, providers_of, with_short_ttl
+from clussvc.groups.providers import providers_of, with_short_ttl
 from clussvc.groups.switchover import awaits_demotion
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
@@ -50,12 +50,13 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.replicas import MirrorView, Primary
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
 from clussvc.resources.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resources.checkpoints import checkpoint_specs, size_limits
-from clussvc.resources.known_types import find_type
+from clussvc.resources.known_types import find_type, type_of
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.resources.replicas.exclusions import exclusions, has_modes
 from clussvc.resources.restart_policy import RestartBackoff, count_recent
@@ -178,7 +179,9 @@ class OwnedGroups:
             owned[group_id] = group
             sequencer = self._sequencers.get(group.id)
             if sequencer is None or sequencer.epoch != group.epoch:
-                self._sequencers[group.id] = Sequencer(group=group.id, epoch=group.epoch, streaks=self._streaks)
+                self._sequencers[group.id] = Sequencer(
+                    group=group.id, epoch=group.epoch, streaks=self._streaks, capabilities=self._capabilities
+                )
                 regrouped = True
             regrouped = self._note_changes(group) or regrouped
         if regrouped:
@@ -310,7 +313,8 @@ class OwnedGroups:
             return
         old, new = ({each.id for each in one if each.state is ResourceState.ONLINE} for one in (before, now))
         if (old ^ new) & optional:
-            self._respecified += [each.id for each in now if each.type == NAME_TYPE and self._runs(each.id)]
+            names = [resource.id for resource in now if Capability.PUBLISHES_ADDRESSES in self._capabilities(resource)]
+            self._respecified += filter(self._runs, names)
 
     def _note_suspension_limits(
         self, before: Config, now: Config, owned: Mapping[GroupId, Group], touched: Iterable[GroupId]
@@ -412,6 +416,10 @@ class OwnedGroups:
             self._note_failures(sequencer, (report.resource, *(resource.depends_on if resource else ())))
             self._dirty.add(sequencer.group)
 
+    def _capabilities(self, resource: Resource) -> tuple[Capability, ...]:
+        assert self._config is not None
+        return type_of(self._config, resource).capabilities
+
     def _is_program(self, resource: Resource) -> bool:
         """Return whether the resource's type runs a program of the user."""
         info = find_type(self._config, resource.type) if self._config else None
@@ -429,7 +437,7 @@ class OwnedGroups:
         if refused.epoch != local.epoch:
             return
         if local.state is ResourceState.ONLINE_PENDING and not local.terminating and resource is not None:
-            local.fail(refused.why, resource, now_ms, terminated=False)
+            sequencer.fail(resource, refused.why, now_ms)
         elif local.state is ResourceState.OFFLINE_PENDING and not local.terminating:
             local.state, local.detail, local.dirty = ResourceState.FAILED, refused.why, True
         self._note_failures(sequencer, (refused.resource,))
@@ -524,7 +532,7 @@ class OwnedGroups:
                 if isinstance(command, BringOnline):
                     sequencer.locals[command.resource].monitor = self._configured_monitor(command.resource)
             # An unchanged specification is not sent again.
-            wanted.respecified += [each.id for each in members if follows_group(each) and ready(each.id)]
+            wanted.respecified += [each.id for each in members if follows_group(config, each) and ready(each.id)]
             wanted.commands += step.commands
             wanted.stable |= step.stable
             wanted.report_due |= step.report_due
@@ -683,7 +691,7 @@ class OwnedGroups:
             excluded_nodes=tuple((config.node_name(node), why) for node, why in exclusions(config, resource).items()),
             mirror=mirror_view(config, resource),
             journey=self._migrations.get(resource.id),
-            group_serves=follows_group(resource) and self._serves(config, resource),
+            group_serves=follows_group(config, resource) and self._serves(config, resource),
             suspend_ms=limit_ms and limit_ms + SUSPENSION_MARGIN_MS,
             level=config.level,
         )

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from clussvc.groups.change_reasons import start_reason, stop_reason
 from clussvc.groups.owner import unproven
 from clussvc.groups.owner.deleted import NO_DELETIONS, Deletions
+from clussvc.groups.owner.unproven import Capabilities
 from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
@@ -80,11 +81,17 @@ class Sequencer:
     """Starts and stops the resources of one group, in one ownership epoch, on its owner."""
 
     def __init__(
-        self, *, group: GroupId, epoch: int, streaks: Mapping[ResourceId, RestartBackoff] | None = None
+        self,
+        *,
+        group: GroupId,
+        epoch: int,
+        streaks: Mapping[ResourceId, RestartBackoff] | None = None,
+        capabilities: Capabilities = lambda _: (),
     ) -> None:
         """Create the sequencer. ``streaks`` holds the consecutive failures that this node saw in earlier epochs."""
         self.group = group
         self.epoch = epoch
+        self._capabilities = capabilities
         self.released = False
         self.start_ms: int | None = None
         """How long the last start took, from the first command until every wanted resource was online."""
@@ -126,14 +133,23 @@ class Sequencer:
                 return
         alone = report.state is ResourceState.FAILED and self._fails_alone(resource)
         was_online = local.state is ResourceState.ONLINE
-        local.handle_report(report, resource, now_ms, alone=alone, spare=self._is_spare(resource))
+        is_check = self._is_check(resource)
+        local.handle_report(report, resource, now_ms, alone=alone, spare=self._is_spare(resource), is_check=is_check)
         if not was_online or report.state is not ResourceState.FAILED or local.state is ResourceState.ONLINE:
             return
-        if not check_policy.applies_to(resource):
+        if not is_check:
             local.note_exit(resource, exited=report.exited)
         elif is_timeout(report.detail):
             providers = filter(None, map(self._last_definitions.get, resource.depends_on))
             self._restart_hung(resource, list(filter(is_program, providers)), root_cause(report.detail), now_ms)
+
+    def fail(self, resource: Resource, detail: str, now_ms: int, *, alone: bool = False) -> None:
+        """Record the failure of a resource that has yet to be terminated."""
+        local, spare, is_check = self.locals[resource.id], self._is_spare(resource), self._is_check(resource)
+        local.fail(detail, resource, now_ms, terminated=False, alone=alone, spare=spare, is_check=is_check)
+
+    def _is_check(self, resource: Resource) -> bool:
+        return check_policy.applies_to(resource, self._capabilities(resource))
 
     def _restart_hung(self, check: Resource, programs: Sequence[Resource], failure: str, now_ms: int) -> None:
         """Fail the programs that no longer answer a check. Their restart policy then decides about a failover."""
@@ -144,7 +160,7 @@ class Sequencer:
             if program.restart_action == DO_NOT_RESTART or program.maintenance:
                 continue
             detail = f"it does not answer the check {check.name}: {failure}"
-            local.fail(detail, program, now_ms, terminated=False, spare=self._is_spare(program))
+            self.fail(program, detail, now_ms)
             self.locals[check.id].await_restarted_program(may_fail_over=program.restart_action != RESTART_AND_FAIL_OVER)
 
     def _idle(self) -> set[ResourceId]:
@@ -167,7 +183,8 @@ class Sequencer:
 
     def _fails_alone(self, resource: Resource) -> bool:
         members = [each for each in self._last_definitions.values() if each.id in self.locals]
-        return self.locals[resource.id].unproven and unproven.failover_would_interrupt(resource, members, self.locals)
+        is_unproven = self.locals[resource.id].unproven
+        return is_unproven and unproven.failover_would_interrupt(resource, members, self.locals, self._capabilities)
 
     def monitor_died(self, resource: Resource, reason: str, now_ms: int) -> None:
         """Mark a running resource as failed because its monitor died. The next monitor terminates it automatically."""
@@ -176,7 +193,7 @@ class Sequencer:
             return
         if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
             alone = local.state is ResourceState.ONLINE_PENDING and self._fails_alone(resource)
-            local.fail(reason, resource, now_ms, terminated=False, alone=alone, spare=self._is_spare(resource))
+            self.fail(resource, reason, now_ms, alone=alone)
         local.begin_terminate(local.epoch)
 
     def step(
@@ -267,8 +284,7 @@ class Sequencer:
             if local.fail_ticket != resource.fail_ticket:
                 local.fail_ticket = resource.fail_ticket
                 if local.state is ResourceState.ONLINE:
-                    spare = self._is_spare(resource)
-                    local.fail("an administrator forced it to fail", resource, now_ms, terminated=False, spare=spare)
+                    self.fail(resource, "an administrator forced it to fail", now_ms)
             if (local.stays_failed or local.start_at_ms is not None) and not resource.persistent_state:
                 # The resource is no longer wanted online, so clear its failure. It becomes Offline and stays so.
                 local.reset_failures()

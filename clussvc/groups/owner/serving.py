@@ -7,24 +7,22 @@ must do the opposite, so the owner tells these resources when the group as a who
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
 
 from clussvc.constraints.availability import essential_resources
-from clussvc.groups.providers import NAME_TYPE
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import dependents_closure, graph_of
-from clussvc.resources.probe_ports import ADDRESS_TYPES, probe_port_of
+from clussvc.resources.known_types import has_capability
+from clussvc.resources.probe_ports import probe_port_of
 from clussvc.resources.restart_policy import RESTART_AND_FAIL_OVER
 from clussvc.resources.state_machine import LocalResource
 
-ROUTE_TYPE: Final = "BGP Route"
 
-
-def follows_group(resource: Resource) -> bool:
+def follows_group(config: Config, resource: Resource) -> bool:
     """Return whether the resource needs to know whether its group serves."""
-    return resource.type == ROUTE_TYPE or bool(probe_port_of(resource))
+    return has_capability(config, resource, Capability.ATTRACTS_CLIENTS) or bool(probe_port_of(config, resource))
 
 
 def group_serves(config: Config, resource: Resource, locals_: Mapping[ResourceId, LocalResource]) -> bool:
@@ -40,12 +38,13 @@ def needed_by_clients(config: Config, group: Group) -> list[Resource]:
     on an address nor moves the group when it fails.
     """
     members = list(config.resources_of(group.id))
-    addresses = (each.id for each in members if each.type in ADDRESS_TYPES)
+    addresses = (each.id for each in members if has_capability(config, each, Capability.FLOATING_ADDRESS))
     at_address = set(dependents_closure(graph_of(members), addresses))
     return [
         each
         for each in essential_resources(config, group)
-        if each.type != NAME_TYPE and (each.id in at_address or each.restart_action == RESTART_AND_FAIL_OVER)
+        if not has_capability(config, each, Capability.PUBLISHES_ADDRESSES)
+        and (each.id in at_address or each.restart_action == RESTART_AND_FAIL_OVER)
     ]
 
 

@@ -11,11 +11,12 @@ values. If an unproven resource cannot start while its group serves clients, its
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Final
 
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import blocked_by
 from clussvc.resources.state_machine import STABLE_AFTER_MS, LocalResource
@@ -23,10 +24,9 @@ from clussvc.resources.state_machine import STABLE_AFTER_MS, LocalResource
 CHANGED_ONLINE_MS: Final = 900_000
 """How long a resource that was changed while running must keep running to count as proven without a restart."""
 
-_INFRASTRUCTURE: Final = frozenset({"ip address", "ipv6 address", "node address", "network name", "physical disk"})
-"""Types that serve no client by themselves."""
-
 Locals = Mapping[ResourceId, LocalResource]
+Capabilities = Callable[[Resource], Container[Capability]]
+"""Returns the capabilities of a resource's type."""
 
 
 def track(resource: Resource, local: LocalResource, now_ms: int, *, group_runs: bool) -> int | None:
@@ -50,7 +50,9 @@ def track(resource: Resource, local: LocalResource, now_ms: int, *, group_runs: 
     return due_ms if local.unproven else None
 
 
-def failover_would_interrupt(failed: Resource, resources: Sequence[Resource], locals_: Locals) -> bool:
+def failover_would_interrupt(
+    failed: Resource, resources: Sequence[Resource], locals_: Locals, capabilities: Capabilities
+) -> bool:
     """Return whether a failover for this resource would interrupt a service that works without it.
 
     When a new group is started as a whole, nothing serves clients yet, so other nodes are tried as usual.
@@ -65,7 +67,7 @@ def failover_would_interrupt(failed: Resource, resources: Sequence[Resource], lo
         if local.joined_running:
             return True
         serves = not other.unproven or other.changed_running_ms is not None or _ran_before(other, local)
-        if serves and each.type.casefold() not in _INFRASTRUCTURE:
+        if serves and Capability.INFRASTRUCTURE not in capabilities(each):
             return True
     return False
 

@@ -10,7 +10,7 @@ from clussvc.groups.planning.failover_policy import better_owners, failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.resources.failures import CRASH_LOOP, root_cause
-from clussvc.resources.check_policy import applies_to
+from clussvc.resources.check_policy import is_check
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,15 +33,15 @@ def latest_failure_ms(config: Config) -> int:
 def failures_since(config: Config, since_ms: int) -> Iterator[GroupFailure]:
     """Yield the later failures of resources that should be online, except for checks that pass again."""
     for resource in config.resources.values():
-        is_check = applies_to(resource) and not resource.depends_on
+        is_independent = is_check(config, resource) and not resource.depends_on
         for failure in resource.failures if resource.persistent_state else ():
-            if failure.last_ms > since_ms and not (is_check and failure.ran_again):
+            if failure.last_ms > since_ms and not (is_independent and failure.ran_again):
                 yield GroupFailure(
                     group=config.groups[resource.group].name,
                     node=config.node_name(failure.node),
                     at_ms=failure.last_ms,
                     cause=f"{resource.name}: {root_cause(failure.detail.removeprefix(CRASH_LOOP))}",
-                    is_check=is_check,
+                    is_check=is_independent,
                 )
 
 

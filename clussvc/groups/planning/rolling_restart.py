@@ -25,8 +25,8 @@ from clussvc.nlb.balancers import (
 )
 from clussvc.nlb.farm_state import Farm, FarmHost, farms
 from clussvc.resources.alternatives import without_spares
-from clussvc.resources.check_policy import applies_to
-from clussvc.resources.reloading import needing_restart
+from clussvc.resources.check_policy import is_check
+from clussvc.resources.known_types import type_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -124,7 +124,7 @@ def _step(
     node = config.node_name(instance.owned)
     members = list(config.resources_of(instance.id))
     wanted = [each for each in without_spares(config, members) if each.persistent_state]
-    checks = [each for each in wanted if _is_independent_check(each)]
+    checks = [each for each in wanted if _is_independent_check(config, each)]
     others = [each for each in wanted if each not in checks]
     failed_ms, failure = _last_failure(instance, others)
     fault = _fault(instance, others)
@@ -162,8 +162,8 @@ def _step(
         drained=drained,
         min_healthy_s=instance.min_healthy_s,
         outdated=any(each.pinned for each in wanted),
-        needs_restart=any(map(needs_restart, wanted)),
-        reloads=tuple(each.name for each in wanted if each.pinned and not needs_restart(each)),
+        needs_restart=any(needs_restart(config, resource) for resource in wanted),
+        reloads=tuple(each.name for each in wanted if each.pinned and not needs_restart(config, each)),
         restart_pending=tuple(each.name for each in wanted if each.restart_pending),
     )
 
@@ -200,27 +200,27 @@ def farms_in_front_of(config: Config, group: Group) -> list[Farm]:
 
 def _names_a_server(config: Config, farm: Farm) -> bool:
     home = config.groups[farm.resource.group]
-    servers = [each for each in config.resources_of(home.id) if not (has_balancer([each]) or applies_to(each))]
+    servers = [each for each in config.resources_of(home.id) if not (has_balancer([each]) or is_check(config, each))]
     if servers or any(provider.parallel for provider, _ in providers(config, home)):
         return True
     followed = [config.resource_named(rule.resource) if rule.resource else None for rule in farm.rules]
-    return bool(followed) and all(each is not None and not applies_to(each) for each in followed)
+    return bool(followed) and all(each is not None and not is_check(config, each) for each in followed)
 
 
-def needs_restart(resource: Resource) -> bool:
+def needs_restart(config: Config, resource: Resource) -> bool:
     """Return whether a resource with pinned values needs a restart to apply the configured ones."""
     is_running = resource.state is ResourceState.ONLINE
-    return bool(needing_restart(resource.type, resource.pinned) if is_running else resource.pinned)
+    return bool(type_of(config, resource).needing_restart(resource.pinned) if is_running else resource.pinned)
 
 
-def checks_to_restart(members: Sequence[Resource]) -> list[Resource]:
+def checks_to_restart(config: Config, members: Sequence[Resource]) -> list[Resource]:
     """Return the health checks that would report on the old server for a while, and that no server depends on."""
     needed = {provider for each in members if not has_balancer([each]) for provider in each.depends_on}
-    return [each for each in members if _is_independent_check(each) and each.id not in needed]
+    return [each for each in members if _is_independent_check(config, each) and each.id not in needed]
 
 
-def _is_independent_check(resource: Resource) -> bool:
-    return applies_to(resource) and not resource.depends_on
+def _is_independent_check(config: Config, resource: Resource) -> bool:
+    return is_check(config, resource) and not resource.depends_on
 
 
 def _fault(instance: Group, resources: Iterable[Resource]) -> str:

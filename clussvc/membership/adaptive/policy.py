@@ -11,7 +11,9 @@ from typing import Final
 
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.traits import Capability
 from clussvc.model.settings import AUTO_START_MS, auto_timing
+from clussvc.resources.known_types import has_capability
 
 STEPS_MS: Final = (200, 350, 500, 700, 1_000, 1_400, 2_000, 2_800, 4_000, 6_000)
 """The leases that measurements can select. Coarse steps keep the number of changes small."""
@@ -24,13 +26,6 @@ HARMLESS_MS: Final = STEPS_MS[0] // MARGIN
 
 OUTAGE_MS: Final = auto_timing(STEPS_MS[-1]).down_after_ms()
 """A longer delay causes a failover even with the longest lease, so it is no reason to change the lease."""
-
-LIGHT_TYPES: Final = frozenset(
-    {"generic application", "generic script", "ip address", "ipv6 address", "leadership", "network name"}
-)
-"""The resource types, case-folded, that are released by stopping processes or removing an address. All others may wait
-for a disk or a server, and keep at least the release budget of the profile ``lan``.
-"""
 
 WITNESS_REQUESTS: Final = 4
 """The time for the witness's decision, in requests: two reads, and a write that counts twice."""
@@ -106,9 +101,12 @@ def _reason_for_caution(config: Config) -> str:
         return "the cluster has fewer than three nodes"
     if len(config.nodes) > SMALL_NODES_MAX or len(config.resources) > SMALL_RESOURCES_MAX:
         return f"the cluster has more than {SMALL_NODES_MAX} nodes or {SMALL_RESOURCES_MAX} resources"
-    heavy = min(
-        (each.type for each in config.resources.values() if each.type.casefold() not in LIGHT_TYPES), default=""
+    slow = (
+        member.type
+        for member in config.resources.values()
+        if not has_capability(config, member, Capability.QUICK_RELEASE)
     )
+    heavy = min(slow, default="")
     return f"resources of the type {heavy} need the full release budget" if heavy else ""
 
 

@@ -13,12 +13,6 @@ ABSENT_PATHS: Final = "(absent paths)"
 """Among the values for a readiness check: the paths that come with the group. Types never see this key."""
 CANNOT_CHECK: Final = "cannot-check"
 """The error code of a checker that could not judge the values. They are accepted with a note."""
-INTERFACE_PROPERTIES: Final[Mapping[str, tuple[str, ...]]] = {
-    "IP Address": ("Network", "Provider"),
-    "IPv6 Address": ("Network", "Provider"),
-    "Network Load Balancing": ("Interface", "HostInterfaces"),
-}
-"""The types whose checkers look for a network interface or call a cloud API, so each node has its own answer."""
 _REMARK_PREFIX: Final = "clussvc-remark:"
 
 
@@ -71,16 +65,14 @@ class ConfigCheck:
     """The name of the node that checks."""
 
     @property
-    def asks_about_reload(self) -> bool:
-        """Whether a running script is changed. Its owner then reports whether it can reload, also without a checker."""
-        return self.type == "Generic Script" and self.online and bool(self.changed)
+    def changes_running(self) -> bool:
+        """Whether a resource is changed while it runs on the node that checks."""
+        return self.online and bool(self.changed)
 
-    @property
-    def can_be_skipped(self) -> bool:
-        """Whether this is an interface check with nothing to check, so that no process has to be started.
+    def needs_interface(self, *names: str) -> bool:
+        """Return whether a change must find its network interface now: the resource runs, or sets one of ``names``.
 
         Validation checks stored values with the ``ready`` entry point instead. An offline address may belong to a
         subnet that does not exist yet.
         """
-        named = any(self.values.get(name) for name in INTERFACE_PROPERTIES.get(self.type, ()))
-        return self.type in INTERFACE_PROPERTIES and not (self.changed and (self.online or named))
+        return bool(self.changed) and (self.online or any(map(self.values.get, names)))

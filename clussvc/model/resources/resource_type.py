@@ -10,6 +10,7 @@ Type and property names are case-insensitive, as in MSCS. The declaration's spel
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from itertools import dropwhile
@@ -19,8 +20,7 @@ from clussvc.model.aliases import display_name
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.mirrors import MIRRORED_DISK, PHYSICAL_DISK
-from clussvc.model.resources.traits import TRAITS_LEVEL, Capability, State, Syntax, Unit
+from clussvc.model.resources.traits import ADDRESS_KIND, TRAITS_LEVEL, Capability, State, Syntax, Unit
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
 from clussvc.model.user_input import units
 from clussvc.model.user_input.foreign_keys import hint_for
@@ -29,12 +29,11 @@ PropertyKind = Literal["D", "S", "M"]
 """DWORD (a number), string, multi-string: the letters that ``cluster res /priv`` prints."""
 
 DWORD_MAX: Final = 2**32 - 1
-NODE_ADDRESS: Final = "Node Address"
-"""The type that stands for the owner's own address."""
-ADDRESS_TYPE: Final = "IP Address"
-"""Other types can substitute for this one; see :func:`stands_for`."""
 RESET_CONNECTIONS: Final = "ResetConnections"
 """A property of the address types that needs functional level 2."""
+
+STATE_PREFIX: Final = "State."
+"""A property whose name starts with this is runtime state, whether it is declared or not."""
 
 _KIND_NAMES: Final[Mapping[str, str]] = {"D": "a number", "S": "a text", "M": "a list of texts"}
 
@@ -130,8 +129,8 @@ class TypeDeclaration:
     """Another type whose requests this one satisfies as a provider, such as ADDRESS_KIND or DISK_KIND."""
     reloadable: bool = False
     """The default of ``PropertyInfo.reloadable``."""
-    fixed_ports: tuple[int, ...] = ()
-    """The TCP ports on which it listens, if it has no property ``Port``."""
+    fixed_port: int = 0
+    """The TCP port on which it listens, if it has no property ``Port``."""
 
     def property_named(self, name: str) -> PropertyInfo | None:
         """Find a property by name (case-insensitive)."""
@@ -140,14 +139,45 @@ class TypeDeclaration:
 
     def unit_of(self, known: PropertyInfo) -> str:
         """Return the unit in which a property is stored; empty if it is not a duration or a size."""
-        if self.package:
-            return units.guessed(known.name, known.kind, known.doc)
-        return units.BUILT_IN.get((self.name, known.name), "")
+        if self.package and not self.api_version:
+            return known.unit or units.guessed(known.name, known.kind, known.doc)
+        return known.unit
+
+    @property
+    def provider_kind(self) -> str:
+        """The other type whose requests this one satisfies, or "". An address that one node has at a time is one."""
+        has_address = any(claim.kind == "address" and not claim.everywhere for claim in self.claims)
+        return self.stands_for or (ADDRESS_KIND if has_address and self.name != ADDRESS_KIND else "")
+
+    @property
+    def declares_reloading(self) -> bool:
+        """Whether the declaration decides which changes need a restart. Otherwise only the type's code can."""
+        return self.reloadable or any(known.reloadable is not None for known in self.private)
 
     def needing_restart(self, changed: Iterable[str]) -> list[str]:
         """Return the changed properties that are not reloadable. One of them defers the whole change."""
         exceptions = {known.name.casefold() for known in self.private if known.reloadable == (not self.reloadable)}
         return [name for name in changed if (name.casefold() in exceptions) == self.reloadable]
+
+    def state_of(self, name: str) -> State:
+        """Return the trait ``state`` of a property. A script declares none, so the names of its properties decide."""
+        if known := self.property_named(name):
+            state = known.state
+        else:
+            state = "one-shot" if self.extensible and name.casefold() == "initialize" else ""
+        return state or ("runtime" if name.casefold().startswith(STATE_PREFIX.casefold()) else "")
+
+    def is_state(self, name: str) -> bool:
+        """Return whether a property is state and not configuration."""
+        return self.state_of(name) in ("runtime", "volatile", "commanded")
+
+    def file_may_set(self, name: str, present: object) -> bool:
+        """Return whether a file or a restore may change the property, which has the value ``present`` or None."""
+        return not self.is_state(name) and not (present in (0, "0") and self.state_of(name) == "one-shot")
+
+    def file_may_remove(self, name: str) -> bool:
+        """Return whether a file or a restore may remove the property."""
+        return not self.state_of(name)
 
 
 def _defaults_from(cls: type[Any], first: str) -> dict[str, Any]:
@@ -210,16 +240,8 @@ class RegisteredType:
 
 
 def stands_for(info: TypeDeclaration, wanted: str) -> bool:
-    """Return whether a resource of this type satisfies a request for the type ``wanted``.
-
-    Any address that one node has at a time, such as an IPv6 Address, satisfies a request for an *IP Address*.
-    """
-    if wanted.casefold() == info.name.casefold():
-        return True
-    if info.name == MIRRORED_DISK and not info.package:
-        return wanted.casefold() == PHYSICAL_DISK.casefold()
-    address = any(claim.kind == "address" and not claim.everywhere for claim in info.claims)
-    return (address or info.name == NODE_ADDRESS) and wanted.casefold() == ADDRESS_TYPE.casefold()
+    """Return whether a resource of this type satisfies a request for the type ``wanted``."""
+    return wanted.casefold() in (info.name.casefold(), (info.provider_kind or info.name).casefold())
 
 
 # --- Checking values against a declaration ----------------------------------------------------------------------------
@@ -374,4 +396,9 @@ def _trait_problem(known: PropertyInfo) -> str:
         return "has a unit, so it must be of kind D"
     if (known.item_start or known.syntax in ("settings", "text")) and known.kind != "M":
         return "has the syntax of a list, so it must be of kind M"
+    try:
+        re.compile(known.item_start)
+        re.compile(known.comma_after)
+    except re.error as error:
+        return f"has a pattern that is not a regular expression: {error}"
     return ""

@@ -53,6 +53,8 @@ class Capability(StrEnum):
     """It may mount anything, so a node without it online need not have the files of its dependents."""
     RESERVES_DISK = "reserves-disk"
     """It holds SCSI reservations, which a fence device must not replace."""
+    CHECKED_PER_NODE = "checked-per-node"
+    """The result of ``check_config`` depends on the node, so a change is checked on every node that may run it."""
     NEEDS_PEERS = "needs-peers"
     """It receives the names and addresses of the other nodes."""
     NEEDS_REPLICAS = "needs-replicas"

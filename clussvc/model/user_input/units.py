@@ -152,46 +152,6 @@ A test compares this with the property definitions, which take too long to impor
 SETTINGS: Final[Mapping[str, Quantity]] = {"clusterlogsize": Quantity("MiB")}
 """The same for the cluster's private properties."""
 
-BUILT_IN: Final[Mapping[tuple[str, str], str]] = {
-    (type_name, name): unit
-    for type_name, unit, names in (
-        ("BGP Speaker", "ms", "BfdInterval"),
-        ("BGP Speaker", "s", "HoldTime"),
-        ("Container", "ms", "CheckInterval CheckTimeout"),
-        ("Container", "s", "StartTimeout StopTimeout"),
-        ("Container", "MiB", "MemoryLimit"),
-        ("DHCP Service", "s", "LeaseTime"),
-        ("Distributed Transaction Coordinator", "s", "TransactionTimeout"),
-        ("Generic Application", "ms", "CheckInterval CheckTimeout"),
-        ("Generic Application", "s", "StartTimeout StopTimeout"),
-        ("Generic Application", "MiB", "MemoryLimit"),
-        ("Health Check", "ms", "Interval Timeout StartPeriod"),
-        ("Kernel NFS Share", "s", "GracePeriod"),
-        ("Leadership", "s", "CopyTimeout"),
-        ("Message Trigger", "s", "TimeLimit"),
-        ("Mirror Replica", "s", "PeerTimeout"),
-        ("Mirror Replica", "MiB", "ResyncRateMB"),
-        ("Network Load Balancing", "ms", "AliveMsgPeriod"),
-        ("Network Load Balancing", "s", "TCPConnectionTimeout IPSecConnectionTimeout DrainSeconds"),
-        ("Network Name", "s", "HostRecordTTL"),
-        ("NFS Share", "s", "GracePeriod"),
-        ("Notify Command", "ms", "Timeout"),
-        ("OCF Agent", "ms", "MonitorStartDelay MonitorTimeout StartTimeout StopTimeout PromoteTimeout"),
-        ("OCF Agent", "ms", "DemoteTimeout NotifyTimeout"),
-        ("PgBouncer Control", "ms", "DrainTimeout PauseTimeout"),
-        ("PostgreSQL Copy", "MiB", "KeepMB CloneRateMB"),
-        ("PostgreSQL Leader", "MiB", "MaxLagMB"),
-        ("PostgreSQL Reader", "ms", "MaxReceiveLag MaxReplayLag"),
-        ("PostgreSQL Reader", "MiB", "MaxReceiveLagMB MaxReplayLagMB"),
-        ("Print Spooler", "s", "JobCompletionTimeout"),
-        ("Scheduled Task", "s", "TimeLimit"),
-        ("Virtual Machine", "MiB", "MemoryMB"),
-        ("Virtual Machine", "s", "ProbeTimeout ShutdownTimeout MigrationTimeout"),
-    )
-    for name in names.split()
-}
-"""The units of the built-in types' private properties. They are kept out of the declarations, which the log stores."""
-
 _UNIT_WORDS: Final = {
     "milliseconds": "ms",
     "seconds": "s",

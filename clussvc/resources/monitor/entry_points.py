@@ -43,6 +43,7 @@ from clussvc.resources.types.base import (
     declares_suspension,
     is_built_in,
 )
+from clussvc.resources.types.catalogue import is_built_in_name
 from clussvc.resources.types.signatures import OPTIONAL_METHODS, has_parameters
 
 TERMINATE_TIMEOUT_MS: Final = 5_000
@@ -212,7 +213,7 @@ class EntryPoints:
             changed = handle.changed_in(spec)
         before, done = handle.properties, False
         try:
-            if instance is not None and has_parameters(instance.reload, *OPTIONAL_METHODS["reload"]):
+            if instance is not None and _may_reload(spec, instance, changed):
                 handle.apply_properties(spec, changed)
                 with slot.entry_lock:
                     done = instance.reload(changed) is not False
@@ -410,6 +411,19 @@ def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
             if error.code != CANNOT_ASK or monotonic_ms() + RETRY_INTERVAL_MS >= deadline_ms:
                 raise
         time.sleep(RETRY_INTERVAL_MS / 1000)
+
+
+def _may_reload(spec: ResourceSpec, instance: TypeInstance, changed: Sequence[str]) -> bool:
+    """Return whether to call ``reload``. Built-in types also use it to check values that need a restart."""
+    info = getattr(instance, "info", None)
+    if (
+        info is not None
+        and info.declares_reloading
+        and not is_built_in_name(spec.type)
+        and info.needing_restart(changed)
+    ):
+        return False
+    return has_parameters(instance.reload, *OPTIONAL_METHODS["reload"])
 
 
 def _reload_on_request(slot: ResourceSlot, spec: ResourceSpec, instance: ReloadsOnRequest) -> None:

@@ -12,7 +12,7 @@ from typing import Final
 from urllib.parse import quote
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.resource_type import ADDRESS_TYPE
+from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
 from clussvc.resources.types.base import Resource
 
 RUNTIME_ROOT: Final = Path("/run/clussvc-servers")
@@ -25,7 +25,7 @@ def on_disk(resource: Resource, path: str) -> Path:
     """
     if path.startswith("/"):
         return Path(os.path.normpath(path))
-    disks = resource.providers("Physical Disk")
+    disks = resource.providers(DISK_KIND)
     if not disks:
         raise ClusterError(
             "no-provider",
@@ -111,12 +111,12 @@ def addresses(resource: Resource, *, or_local: bool = False) -> tuple[str, ...]:
 
     If there is none, return the loopback address with ``or_local``, and otherwise raise ClusterError(``no-provider``).
     """
-    found = resource.providers(ADDRESS_TYPE)
+    found = resource.providers(ADDRESS_KIND)
     if not found and or_local:
         return ("127.0.0.1",)
     if not found:
         # This raises an error that explains how to add one.
-        resource.provider(ADDRESS_TYPE)
+        resource.provider(ADDRESS_KIND)
     return tuple(str(each.Address).partition("/")[0] for each in found)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from clussvc.linux.storage.free_space import FreeSpace, free_space
+from clussvc.model.resources.traits import DISK_KIND
 from clussvc.resources.types.base import Resource
 
 SPACE_WARNING: Final = "disk-space"
@@ -55,6 +56,6 @@ class SpaceWatch:
 def outside_disks(resource: Resource, directories: Iterable[str]) -> list[str]:
     """Return the directories that are on no disk of the resource, which would warn by itself."""
     absolute = [path for path in directories if path.startswith("/")]
-    disks = resource.providers("Physical Disk") if absolute else ()
+    disks = resource.providers(DISK_KIND) if absolute else ()
     points = tuple(str(disk.MountPoint).rstrip("/") + "/" for disk in disks)
     return [path for path in absolute if not f"{path}/".startswith(points)]

@@ -48,6 +48,7 @@ from typing import Any, ClassVar, Final, Literal
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LiveMigration, PropertyValue
+from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.model.security.access_lists import Opening
@@ -87,6 +88,12 @@ class ResourceType(ABC):
 
     processes_only: ClassVar[bool] = False
     """True if the resource consists only of processes that it starts, so that freezing them suspends it."""
+
+    probes_in_service: ClassVar[bool] = False
+    """True if ``find_running`` only queries the kernel. A built-in type then needs no process for it."""
+
+    reports_reload: ClassVar[bool] = False
+    """For built-in types: ``check_config`` reports whether a change can be reloaded, so it sees every online change."""
 
     ready_ignores: ClassVar[frozenset[str]] = frozenset()
     """Properties whose stored values cannot make a node unready. Subclasses do not inherit it."""
@@ -375,6 +382,16 @@ class ResourceType(ABC):
     def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
         """Return whether the type implements ``check_config``, so that it is worth requesting the check from a node."""
         return any("check_config" in vars(each) for each in cls.__mro__ if each is not ResourceType)
+
+    @classmethod
+    def skips_config_check(cls, check: ConfigCheck) -> bool:
+        """Return whether ``check_config`` has nothing to check, which saves a built-in type the start of a process."""
+        return False
+
+    @classmethod
+    def ready_calls_api(cls, values: Mapping[str, PropertyValue]) -> bool:
+        """Return whether ``ready`` waits for a remote service. A built-in type then gets more time."""
+        return False
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

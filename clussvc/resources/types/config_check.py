@@ -162,7 +162,7 @@ def run_check(of_type: type[ResourceType], check: ConfigCheck, limit_s: float = 
 
     Raises ClusterError(``cannot-check``) if it cannot judge.
     """
-    if not check.asks_about_reload and not has_checker(of_type, check.values):
+    if not (of_type.reports_reload and check.changes_running) and not has_checker(of_type, check.values):
         return ()
     try:
         with tempfile.TemporaryDirectory(prefix="clussvc-check-", ignore_cleanup_errors=True) as directory:

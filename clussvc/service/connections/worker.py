@@ -86,7 +86,7 @@ class ConnectionResetter:
         before, self._config = self._config, config
         if self._thread is None:
             keys = changed_keys(before.resources, config.resources) if before else config.resources
-            if any(resets_connections(config.resources[key]) for key in keys if key in config.resources):
+            if any(resets_connections(config, config.resources[key]) for key in keys if key in config.resources):
                 self._thread = threading.Thread(target=self._run, name="connections", daemon=True)
                 self._thread.start()
         self._wake.set()

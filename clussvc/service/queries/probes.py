@@ -20,15 +20,13 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.ports import ClusterAccess
 from clussvc.resources.sdk.probing import can_probe, run_probes
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.catalogue import TypeCatalogue, built_in_type
 from clussvc.resources.types.ocf.program import find_agent
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.second_copies import CopyDetector, SecondCopyWatch
 from clussvc.setup.leftovers import update_guards
 from clussvc.setup.node_config import NodeConfig
 
-IN_PROCESS: Final = frozenset({"IP Address", "IPv6 Address", "Generic Application"})
-"""Types whose probes only query the kernel. They do not need the inspector process, which takes a while to start."""
 _MANAGED: Final = Activity(text="the cluster runs it", evidence=Evidence.SKIPPED)
 
 
@@ -72,14 +70,19 @@ def _warnings(probe: ResourceProbe) -> Sequence[tuple[str, str]]:
     return ()
 
 
+def _is_quick(type_name: str) -> bool:
+    built_in = built_in_type(type_name)
+    return built_in is not None and built_in.probes_in_service
+
+
 def _probe_here(
     access: ClusterAccess, inspector: TypeInspector, run: Path, probes: Sequence[ResourceProbe]
 ) -> dict[ResourceId, Activity]:
     managed = _managed(access, run)
     name = access.config().node_name(access.node_id())
     waiting = [each for each in probes if each.resource not in managed and _may_have_probe(inspector, each.type)]
-    found = run_probes([each for each in waiting if each.type in IN_PROCESS], name)
-    if others := [each for each in waiting if each.type not in IN_PROCESS]:
+    found = run_probes([each for each in waiting if _is_quick(each.type)], name)
+    if others := [each for each in waiting if not _is_quick(each.type)]:
         try:
             found |= inspector.probe(others, name)
         except ClusterError as error:

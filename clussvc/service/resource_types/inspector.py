@@ -22,14 +22,19 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.config_check import INTERFACE_PROPERTIES
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.resources.sdk.validation import code_of, suspension_summary
 from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, built_in_declarations, is_built_in_name
+from clussvc.resources.types.catalogue import (
+    ENTRY_POINT_GROUP,
+    TypeCatalogue,
+    built_in_declarations,
+    built_in_type,
+    is_built_in_name,
+)
 from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, has_checker
 
 REPLY_TIMEOUT_S: Final = 10.0
@@ -145,12 +150,11 @@ class TypeInspector:
 
     def has_checker(self, check: ConfigCheck) -> bool:
         """Return whether the type may have a configuration checker for these values; True if this node cannot tell."""
-        if check.can_be_skipped:
-            return False
-        if check.asks_about_reload:
+        built_in = built_in_type(check.type)
+        if built_in is not None and built_in.reports_reload and check.changes_running:
             return True
         if (trusted := self._trusted(check.type)) is not None:
-            return has_checker(trusted, check.values)
+            return not trusted.skips_config_check(check) and has_checker(trusted, check.values)
         with self._lock:
             reply = self._request(
                 {"ask": "has checker", "type": check.type, "values": codec.to_plain(dict(check.values))}
@@ -175,7 +179,7 @@ class TypeInspector:
         cloud = {
             at: self._ready([(name, values)], CLOUD_READY_TIMEOUT_S)[0]
             for at, (name, values) in enumerate(questions)
-            if name in INTERFACE_PROPERTIES and values.get("Provider")
+            if (trusted := self._trusted(name)) and trusted.ready_calls_api(values)
         }
         others = iter(self._ready([each for at, each in enumerate(questions) if at not in cloud], READY_TIMEOUT_S))
         return [cloud[at] if at in cloud else next(others) for at in range(len(questions))]

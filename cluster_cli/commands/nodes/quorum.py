@@ -7,6 +7,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.reports import needs_level
+from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.user_input import units
 from clussvc.model.voting.witness_url import is_store_url
 from cluster_cli.commands import common, secret_values
@@ -25,7 +26,7 @@ from cluster_cli.session import CommandFailed, Session, UsageError, amount_of
 KINDS: Final = {
     **dict.fromkeys(("majority", "mns", "majority node set"), "majority node set"),
     **dict.fromkeys(("local", "local quorum"), "local quorum"),
-    **dict.fromkeys(("disk", "quorum disk", "physical disk"), "quorum disk"),
+    **dict.fromkeys(("disk", "quorum disk", DISK_KIND.casefold()), "quorum disk"),
 }
 """Accepted names of quorum types. Any other word is the path or URL of a quorum disk."""
 
@@ -156,7 +157,7 @@ def _quorum_screen(session: Session, data: Any, *, witness_tested: bool) -> Scre
     lines: list[tuple[str, object]] = [("Quorum Resource", data["type"])]
     if data["device"]:
         guard = "persistent reservations" if data["reservations"] else "the on-disk lease"
-        if data["type"] != "Physical Disk":
+        if data["type"] != DISK_KIND:
             guard = f"the arbitration of {data['type']}"
         hold_source = "set" if data["hold_is_set"] else "by the timing profile"
         lines += [
@@ -165,7 +166,7 @@ def _quorum_screen(session: Session, data: Any, *, witness_tested: bool) -> Scre
             ("Guarded by", guard),
             ("Hold", f"{_amount(session, data['hold_ms'], 'ms', 'ms')} ({hold_source})"),
             ("Owner", data["coordinator"] or "(none known)"),
-            *(_device_access(data) if data["type"] == "Physical Disk" else []),
+            *(_device_access(data) if data["type"] == DISK_KIND else []),
         ]
     else:
         lines += [

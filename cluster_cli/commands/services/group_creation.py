@@ -51,33 +51,16 @@ def _properties(name: str, values: Values) -> list[Change]:
 def _resources(session: Session, name: str, template_name: str, given: Mapping[str, str]) -> list[Change]:
     from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
     from cluster_cli import templates
+    from cluster_cli.templates import level_1
 
     template, level = templates.find(template_name), session.level
     changes = template.resources_for(name, given, level=level)
     if any(group.shared for group in template.groups):
         template.check_shared_groups(name, given, [group["name"] for group in session.call(api.group.status())])
     if level < 2:
-        _refuse_subnets(changes)
-        changes = changes if "log" in given else [*map(_without_log_file, changes)]
+        level_1.refuse_subnets(changes)
+        changes = changes if "log" in given else [*map(level_1.without_log_file, changes)]
     return in_place_of_disk(session, changes, given)
-
-
-def _refuse_subnets(changes: Sequence[Change]) -> None:
-    """Refuse several addresses, or none, because the cluster may have nodes that cannot run such a group."""
-    from clussvc.model.resources.resource_type import NODE_ADDRESS
-
-    several = any(change.is_a(api.resource.set_alternatives) for change in changes)
-    none = any(change.is_a(api.resource.create) and change.argument("type") == NODE_ADDRESS for change in changes)
-    if several or none:
-        problem = f"A group with {'several addresses' if several else 'no address'} needs functional level 2."
-        raise CommandFailed(87, f"{problem} Give one address, or first run 'cluster upgrade finish'.", "bad-argument")
-
-
-def _without_log_file(change: Change) -> Change:
-    """Leave out the default LogFile of a PostgreSQL server, because the cluster may have nodes that do not know it."""
-    if not change.is_a(api.resource.create) or not change.argument("type").startswith("PostgreSQL"):
-        return change
-    return change.replacing("private", [one for one in change.argument("private") if one.name != "LogFile"])
 
 
 def _created_screen(session: Session, name: str, other_groups: Sequence[str]) -> Screen:

@@ -72,7 +72,9 @@ def test_declared_units_agree_with_the_descriptions_from_which_earlier_clients_g
         for known in info.private
     }
 
-    assert {key: unit for key, unit in guessed.items() if unit} == units.BUILT_IN
+    assert guessed == {
+        (info.name, known.name): known.unit for info in built_in_declarations() for known in info.private
+    }
 
 
 def test_a_unit_is_guessed_only_if_none_is_declared():

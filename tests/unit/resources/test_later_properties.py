@@ -4,7 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.global_update.apply.resource_types import with_types
 from clussvc.resources.mistakes import mistakes_of
+from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.groups.samples import cluster, group, resource
 
 
@@ -25,7 +27,7 @@ from tests.unit.groups.samples import cluster, group, resource
 @pytest.mark.parametrize("level", [1, 2])
 def test_file_server_properties_need_level_2(kind, name, value, level):
     share = replace(resource("share", "FILES"), type=kind, private={"StateFolder": ".state", name: value})
-    config = replace(cluster(group("FILES", 1), share), level=level)
+    config = with_types(replace(cluster(group("FILES", 1), share), level=level), built_in_declarations())
 
     refused = [each.name for each in mistakes_of(config, share) if "functional level" in each.reason]
 

@@ -6,7 +6,9 @@ import pytest
 from dns.rcode import Rcode
 from dns.update import UpdateMessage
 
+from clussvc.global_update.apply.resource_types import with_types
 from clussvc.resources.mistakes import mistakes_of
+from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.resources.types.network.dns.gss_tsig import commands_of, result_of
 from clussvc.resources.types.network.keytab import login_principal
 from clussvc.resources.types.network.network_name import NetworkName
@@ -38,7 +40,7 @@ def test_contradictory_properties_are_refused(change, problem):
 @pytest.mark.parametrize(("level", "refused"), [(1, ["SecureUpdates"]), (2, [])])
 def test_secure_updates_need_level_2(level, refused):
     name = replace(resource("name", "FILES"), type="Network Name", private=SECURE)
-    config = replace(cluster(group("FILES", 1), name), level=level)
+    config = with_types(replace(cluster(group("FILES", 1), name), level=level), built_in_declarations())
 
     assert refused == [each.name for each in mistakes_of(config, name, ["SecureUpdates"])]
 

@@ -61,7 +61,7 @@ def test_the_directory_of_a_confined_server_is_resolved_against_its_disk():
         CreateResource(resource=APP, name="P", type="Print Spooler", group=SQL, private={}),
     )
     spooler = world.config.resources[APP]
-    assert "spool" == readiness_values(world.config, spooler, N1)["DefaultSpoolDirectory"]
+    assert "DefaultSpoolDirectory" not in readiness_values(world.config, spooler, N1)
     spooler = replace(spooler, depends_on=(DISK,))
     assert "/srv/P/spool" == readiness_values(world.config, spooler, N1)["DefaultSpoolDirectory"]
 

@@ -14,8 +14,9 @@ from clussvc.groups.providers import mount_point_of
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.resources.resource_type import claimed, complete_private
-from clussvc.resources.known_types import find_type
-from clussvc.resources.probe_ports import ADDRESS_TYPES, CLUSTER_PORTS, WELL_KNOWN_PORTS, probe_port_of
+from clussvc.model.resources.traits import Capability
+from clussvc.resources.known_types import find_type, has_capability, type_of
+from clussvc.resources.probe_ports import CLUSTER_PORTS, probe_port_of
 
 
 def node_ports(address: str, port: int, peers: tuple[str, ...]) -> Iterator[Port]:
@@ -37,7 +38,7 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
         if each.instance_of is None and (each.possible_owners is None or node.id in each.possible_owners)
     ]
     floating: dict[str, list[str]] = {}
-    for each in (each for each in resources if each.type in ADDRESS_TYPES):
+    for each in (each for each in resources if has_capability(config, each, Capability.FLOATING_ADDRESS)):
         floating.setdefault(each.group, []).extend(_addresses(config, each))
     ports = [*_cluster_ports(config, node), *admin_ports(node.addresses[0], admin_port)]
     ports += (port for each in resources for port in _probe_ports(config, node, each))
@@ -52,7 +53,7 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
             servers[server] = each.name
             if server in CHECKED_SERVERS:
                 files += server_files(server, values, mount_point_of(config, each, node.id))
-        if number := _port_number(values.get("Port", WELL_KNOWN_PORTS.get(each.type))):
+        if number := _port_number(values.get("Port", type_of(config, each).fixed_port)):
             addresses = node.addresses[:1] if each.type == "PostgreSQL Copy" else floating.get(each.group, ())
             if server or each.type == "Container":
                 ports += (Port(protocol="tcp", number=number, purpose=each.name, address=one) for one in addresses)
@@ -89,7 +90,7 @@ def _cluster_ports(config: Config, node: Node) -> Iterator[Port]:
 
 def _probe_ports(config: Config, node: Node, resource: Resource) -> Iterator[Port]:
     """Yield the probe port at the floating address and at the node's own, because load balancers use either."""
-    if number := probe_port_of(resource):
+    if number := probe_port_of(config, resource):
         own = [each for each in node.addresses if (":" in each) == (resource.type == "IPv6 Address")]
         for address in (*_addresses(config, resource), *own[:1]):
             yield Port(protocol="tcp", number=number, purpose=f"probe port of {resource.name}", address=address)

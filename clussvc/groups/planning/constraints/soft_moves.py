@@ -15,9 +15,10 @@ from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.resources.traits import Capability
 from clussvc.model.sites import nodes_preferred_to, same_site
 from clussvc.model.states import MoveCause
-from clussvc.resources.check_policy import HEALTH_CHECK
+from clussvc.resources.known_types import has_capability
 
 BGP_DOWN_MS: Final = 1_500
 BGP_UP_MS: Final = 10_000
@@ -72,7 +73,8 @@ def _sessions_have_settled(draft: Draft, provider: Group, owner: NodeId, target:
         for instance in draft.config.instances_of(provider.id)
         if instance.owned is not None and instance.owned in waits_ms
         for each in draft.resources[instance.id]
-        if each.type == HEALTH_CHECK and str(each.effective_private.get("Kind", "")).strip().lower() == "bgp"
+        if has_capability(draft.config, each, Capability.CHECK)
+        and str(each.effective_private.get("Kind", "")).strip().lower() == "bgp"
     )
 
 

@@ -68,6 +68,7 @@ class GenericApplication(ResourceType):
         capabilities=(Capability.QUICK_RELEASE,),
     )
     processes_only = True
+    probes_in_service = True
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)

@@ -16,7 +16,7 @@ from typing import Any, ClassVar, Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.check_policy import HEALTH_CHECK, INTERVAL_MS, needs_trial
+from clussvc.resources.check_policy import INTERVAL_MS, needs_trial
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.health.attempts import Attempts
@@ -56,7 +56,7 @@ class HealthCheck(ResourceType):
     """A periodic check with rise and fall counts."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
-        name=HEALTH_CHECK,
+        name="Health Check",
         description="A periodic check that is online while it passes. It starts and stops nothing.",
         private=(
             PropertyInfo(name="Kind", kind="S", required=True, doc=f"One of: {', '.join(KINDS)}."),

@@ -74,6 +74,7 @@ class MessageQueuing(ServerType):
             PropertyInfo(
                 name="Folder",
                 kind="S",
+                syntax="path",
                 default="queues",
                 doc="The data directory: absolute, or relative to the mount point of the disk on which the "
                 "resource depends.",

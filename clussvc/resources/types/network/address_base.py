@@ -50,6 +50,7 @@ from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.linux.net.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS, ExclusiveClaim
 from clussvc.resources.cloud.settings import cloud_settings
 from clussvc.resources.type_info import PropertyInfo
@@ -118,6 +119,7 @@ class AddressType(ResourceType):
     """
 
     suspends_first: ClassVar[bool] = True
+    probes_in_service: ClassVar[bool] = True
 
     address_flags = 0
     """Flags with which the kernel adds the address; see :mod:`clussvc.linux.net.rtnetlink`."""
@@ -168,6 +170,16 @@ class AddressType(ResourceType):
         """Handle the node's current interfaces. Called after a check has found the address healthy."""
 
     # --- entry points ---------------------------------------------------------------------------------------------
+
+    @classmethod
+    def skips_config_check(cls, check: ConfigCheck) -> bool:
+        """Return whether no interface has to be found yet."""
+        return not check.needs_interface("Network", "Provider")
+
+    @classmethod
+    def ready_calls_api(cls, values: Mapping[str, PropertyValue]) -> bool:
+        """Return whether a cloud API moves the address."""
+        return bool(values.get("Provider"))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

@@ -66,6 +66,7 @@ class IPAddress(AddressType):
             Capability.INFRASTRUCTURE,
             Capability.QUICK_RELEASE,
             Capability.NEEDS_PEERS,
+            Capability.CHECKED_PER_NODE,
         ),
     )
 

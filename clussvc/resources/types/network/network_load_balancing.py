@@ -31,7 +31,9 @@ from clussvc.linux.net.mtu import require_mtu
 from clussvc.linux.net.rtnetlink import links
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import DRAINED_CHECKPOINT, PropertyValue
+from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import DWORD_MAX, ExclusiveClaim, PropertyKind
+from clussvc.model.resources.traits import Capability
 from clussvc.nlb.config.parameters import CLUSTER_DEFAULTS
 from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, read_properties
 from clussvc.nlb.host.control_socket import REPLY_TIMEOUT_S, HostConnection
@@ -191,6 +193,7 @@ class NetworkLoadBalancing(ResourceType):
             ),
         ),
         resource_class="Network",
+        capabilities=(Capability.CHECKED_PER_NODE,),
         looks_alive_interval_ms=5_000,
         is_alive_interval_ms=30_000,
         claims=(
@@ -213,6 +216,11 @@ class NetworkLoadBalancing(ResourceType):
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
         """Check the syntax of all parameters, port rules and host states."""
         return tuple(problem.rstrip(".") for problem in read_properties(values)[1])
+
+    @classmethod
+    def skips_config_check(cls, check: ConfigCheck) -> bool:
+        """Return whether no interface has to be found yet."""
+        return not check.needs_interface("Interface", "HostInterfaces")
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

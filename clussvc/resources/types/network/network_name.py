@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.resource_type import ADDRESS_TYPE, ExclusiveClaim
-from clussvc.model.resources.traits import Capability
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.resources.traits import ADDRESS_KIND, Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.dns_records import VirtualServer, check_names, parse_server, parse_tsig_key
 from clussvc.resources.sdk.paths import on_disk, private_run_directory
@@ -152,7 +152,7 @@ class NetworkName(ResourceType):
                 "of this name.",
             ),
         ),
-        required_dependencies=(ADDRESS_TYPE,),
+        required_dependencies=(ADDRESS_KIND,),
         resource_class="Network",
         claims=(ExclusiveClaim(kind="name", properties=("Name", "Aliases")),),
         version=5,
@@ -467,7 +467,7 @@ class NetworkName(ResourceType):
 
     def _addresses(self) -> tuple[str, ...]:
         """Return the addresses to publish. When the last one has failed, they stay until the name is stopped."""
-        found = self.resource.current_providers(ADDRESS_TYPE) or self.resource.providers(ADDRESS_TYPE)
+        found = self.resource.current_providers(ADDRESS_KIND) or self.resource.providers(ADDRESS_KIND)
         return tuple(str(each.Address) for each in found)
 
     def _texts(self, name: str) -> tuple[str, ...]:

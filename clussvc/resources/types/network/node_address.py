@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from clussvc.model.resources.resource_type import NODE_ADDRESS
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import ResourceType
@@ -18,7 +17,7 @@ class NodeAddress(ResourceType):
     """The owner's address on the first cluster network that has the client role."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
-        name=NODE_ADDRESS,
+        name="Node Address",
         description="The owner's own address on the first client network, in place of a floating IP Address.",
         resource_class="Network",
         capabilities=(Capability.OWNER_ADDRESS, Capability.INFRASTRUCTURE),

@@ -81,6 +81,7 @@ class PostgreSQL(ResourceType):
             PropertyInfo(
                 name="DataFolder",
                 kind="S",
+                syntax="path",
                 required=True,
                 doc="The data directory. A relative path is on the Physical Disk on which the resource depends.",
             ),

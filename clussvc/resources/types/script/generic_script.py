@@ -192,6 +192,7 @@ class GenericScript(ReplicaType):
     )
     knows_its_service: ClassVar[bool] = False
     runs_foreign_code: ClassVar[bool] = True
+    reports_reload: ClassVar[bool] = True
 
     _always_alive: ClassVar[set[ResourceId]] = set()
     """Resources whose scripts report alive even after a stop."""

@@ -52,7 +52,7 @@ class FileServer(ResourceType):
         description="The SMB server (Samba) of one virtual name and address, for the File Shares that depend on it.",
         private=(STATE_DIRECTORY, *domains.PROPERTIES, *SERVER_PROPERTIES),
         version=2,
-        fixed_ports=(445,),
+        fixed_port=445,
     )
     processes_only: ClassVar[bool] = True
 

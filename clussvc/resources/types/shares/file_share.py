@@ -75,6 +75,7 @@ class FileShare(ResourceType):
             PropertyInfo(
                 name="Path",
                 kind="S",
+                syntax="path",
                 required=True,
                 doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
                 reloadable=False,
@@ -121,7 +122,7 @@ class FileShare(ResourceType):
             *SHARE_PROPERTIES,
         ),
         version=2,
-        fixed_ports=(445,),
+        fixed_port=445,
         reloadable=True,
     )
     processes_only: ClassVar[bool] = True

@@ -10,16 +10,17 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc.admin.checks.promotion import possible_owners
 from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.api.requests import Plain
-from clussvc.groups.providers import NAME_TYPE, providers_of
+from clussvc.groups.providers import providers_of
 from clussvc.model import reports
 from clussvc.model.config import Resource
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
 from clussvc.model.resources import domains
 from clussvc.model.resources.dependency_expression import format_expression
-from clussvc.model.resources.mirrors import DISK_TYPES
-from clussvc.model.resources.resource_type import ADDRESS_TYPE, complete_private
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
 from clussvc.model.states import ResourceState
+from clussvc.resources.known_types import has_capability
 from clussvc.resources.types.shares import requests
 
 if TYPE_CHECKING:
@@ -128,15 +129,15 @@ class FileServerHandler(Handler):
     def _described(self, server: Resource) -> FileServerRow:
         config, group = self.config, self.config.groups[server.group]
         providers = providers_of(config, server, group.owned or self.access.node_id())
-        disk = next((each for each in providers if each.type in DISK_TYPES), None)
+        disk = next((each for each in providers if DISK_KIND in (each.type, each.stands_for)), None)
         addresses = {
             each.name: str(each.private.get("Address", "")).partition("/")[0]
             for each in providers
-            if ADDRESS_TYPE in (each.type, each.stands_for)
+            if ADDRESS_KIND in (each.type, each.stands_for)
         }
         names = []
         for each in config.resources.values():
-            if each.group == group.id and each.type == NAME_TYPE:
+            if each.group == group.id and has_capability(self.config, each, Capability.PUBLISHES_ADDRESSES):
                 needs = [one.name for one in providers_of(config, each, self.access.node_id())]
                 own = {
                     key: each.private.get(key) for key in ("Name", "Aliases", "DnsSuffix", "Keytab", "SecureUpdates")

@@ -60,6 +60,7 @@ class KernelNFSShare(ResourceType):
             PropertyInfo(
                 name="Path",
                 kind="S",
+                syntax="path",
                 required=True,
                 doc="The directory that clients see as ADDRESS:/; absolute, or relative to the mount point of "
                 "the disk.",
@@ -94,7 +95,7 @@ class KernelNFSShare(ResourceType):
             MANAGE_GROUPS,
         ),
         version=3,
-        fixed_ports=(2049,),
+        fixed_port=2049,
     )
     suspension_limits: ClassVar[str] = "Its server runs in kernel threads, which cannot be frozen."
 

@@ -87,7 +87,7 @@ class NFSShare(ResourceType):
         description="Directories that NFS clients mount from the address of the group (NFS-Ganesha).",
         private=PROPERTIES,
         version=3,
-        fixed_ports=(2049,),
+        fixed_port=2049,
         reloadable=True,
     )
     processes_only: ClassVar[bool] = True

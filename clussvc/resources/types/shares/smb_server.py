@@ -54,6 +54,7 @@ PROGRAMS: Final = ("smbd", "smbcontrol")
 STATE_DIRECTORY: Final = PropertyInfo(
     name="StateFolder",
     kind="S",
+    syntax="path",
     default=".samba",
     doc="The directory for passwords and the server's identity. It must move with the group, so keep it on the "
     "group's disk.",

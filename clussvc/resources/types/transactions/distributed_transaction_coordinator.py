@@ -55,6 +55,7 @@ class DistributedTransactionCoordinator(ServerType):
             PropertyInfo(
                 name="LogPath",
                 kind="S",
+                syntax="path",
                 default="transactions",
                 doc="The directory of the transaction log: absolute, or relative to the mount point of the disk "
                 "on which the resource depends.",

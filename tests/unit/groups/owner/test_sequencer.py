@@ -18,9 +18,15 @@ from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOf
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.resources.restart_policy import RestartBackoff
 from clussvc.resources.state_machine import TERMINATE_RETRY_MS
+from clussvc.resources.types.catalogue import built_in_type
 
 SQL, N1, N2 = GroupId("sql"), NodeId(1), NodeId(2)
 EPOCH = 7
+
+
+def capabilities_of(resource):
+    found = built_in_type(resource.type)
+    return found.info.capabilities if found else ()
 
 
 class Bench:
@@ -30,7 +36,7 @@ class Bench:
         self.now_ms = 1_000
         self.group = Group(id=SQL, name="SQL", owner=N1, epoch=EPOCH, released=False, persistent_state=True)
         self.resources = {str(each.id): each for each in resources}
-        self.sequencer = Sequencer(group=SQL, epoch=EPOCH)
+        self.sequencer = Sequencer(group=SQL, epoch=EPOCH, capabilities=capabilities_of)
         self.not_ready: set[str] = set()
         self.reasons: dict[str, StateChangeReason] = {}
         self.last = Step()

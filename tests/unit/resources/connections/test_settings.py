@@ -3,11 +3,13 @@
 from dataclasses import replace
 from ipaddress import ip_address
 
+from clussvc.global_update.apply.resource_types import with_types
 from clussvc.groups.tracked_addresses import tracked_addresses
 from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.states import ResourceState
 from clussvc.resources.mistakes import mistakes_of
-from clussvc.resources.reloading import needing_restart
+from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.resources.types.network.ipv6_address import IPv6Address
 from tests.unit.groups.samples import N1, N2, cluster, group, resource
 
 VALUES = {"Address": "192.0.2.50", "SubnetMask": "24", "ResetConnections": 1}
@@ -16,7 +18,8 @@ SERVER = resource("server", "WEB", depends_on=("ip",))
 
 
 def config(*resources, level=2, **of_group):
-    return replace(cluster(replace(group("WEB", 1), **of_group), *resources), level=level)
+    without_types = replace(cluster(replace(group("WEB", 1), **of_group), *resources), level=level)
+    return with_types(without_types, built_in_declarations())
 
 
 def test_an_address_serves_once_its_server_is_online():
@@ -52,4 +55,4 @@ def test_the_property_is_refused_below_level_2_and_doubtful_in_a_parallel_group(
 
 
 def test_only_this_property_changes_without_a_restart():
-    assert ["Address"] == needing_restart("IPv6 Address", ["ResetConnections", "Address"])
+    assert ["Address"] == IPv6Address.info.needing_restart(["ResetConnections", "Address"])

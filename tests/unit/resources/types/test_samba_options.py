@@ -7,6 +7,7 @@ import pytest
 from clussvc.admin.list_values import items_of
 from clussvc.model.resources.samba_settings import by_key, refusal
 from clussvc.resources.types.shares import smb_conf
+from clussvc.resources.types.shares.file_share import FileShare
 from clussvc.resources.types.shares.smb_options import checks, lines
 from clussvc.resources.types.shares.smb_options.properties import server_problems, share_problems
 
@@ -124,4 +125,6 @@ def test_only_changes_of_parameters_that_are_read_at_the_start_need_a_restart():
 def test_commas_stay_inside_a_setting():
     text = "valid users = anna, @office, fruit:time machine = yes,vfs objects = a, b"
     expected = ("valid users = anna, @office", "fruit:time machine = yes", "vfs objects = a, b")
-    assert expected == items_of("File Share", "Settings", text, tuple(each.strip() for each in text.split(",")))
+    assert expected == items_of(
+        FileShare.info.property_named("Settings"), text, tuple(each.strip() for each in text.split(","))
+    )

@@ -10,6 +10,7 @@ from clussvc.admin.checks.type_values import _quoting_hint
 from clussvc.diagnostics.validate.resource_findings import property_findings
 from clussvc.global_update.updates import SetResourceProperties
 from clussvc.resources.mistakes import mistakes_of
+from clussvc.resources.types.catalogue import built_in_type
 from tests.unit.groups.samples import cluster, group, resource
 
 
@@ -63,7 +64,7 @@ def test_only_a_new_option_of_a_samba_module_gets_a_note():
 )
 def test_quoting_is_suggested_only_if_a_samba_line_may_have_been_split(lines, has_hint):
     share = resource("share", "FILES", type="File Share", private={"Settings": lines})
-    assert has_hint == bool(_quoting_hint(share, ("Settings",)))
+    assert has_hint == bool(_quoting_hint(built_in_type(share.type).info, share, ("Settings",)))
 
 
 @pytest.mark.parametrize("kind", ["File Share", "NFS Share"])

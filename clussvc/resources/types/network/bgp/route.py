@@ -18,8 +18,7 @@ from typing import Any, ClassVar, Final
 
 from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.resource_type import ADDRESS_TYPE
-from clussvc.model.resources.traits import Capability
+from clussvc.model.resources.traits import ADDRESS_KIND, Capability
 from clussvc.resources.sdk.server import Values
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import Provider, Resource, ResourceType
@@ -42,7 +41,7 @@ class BgpRoute(ResourceType):
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="BGP Route",
         description="Announces the addresses on which it depends through the BGP Speaker, while its group serves.",
-        required_dependencies=(ADDRESS_TYPE,),
+        required_dependencies=(ADDRESS_KIND,),
         capabilities=(Capability.ATTRACTS_CLIENTS,),
     )
 
@@ -66,8 +65,8 @@ class BgpRoute(ResourceType):
 
     def online(self) -> None:
         """Start to follow the group. Nothing is announced until it serves."""
-        self.resource.provider(ADDRESS_TYPE)
-        addresses = [_host_address(each) for each in self.resource.providers(ADDRESS_TYPE)]
+        self.resource.provider(ADDRESS_KIND)
+        addresses = [_host_address(each) for each in self.resource.providers(ADDRESS_KIND)]
         self.resource.remember({"addresses": [str(each) for each in addresses]})
         self._addresses = addresses
         self._thread.start()

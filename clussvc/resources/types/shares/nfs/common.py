@@ -31,6 +31,7 @@ MANAGE_GROUPS: Final = PropertyInfo(
 STATE_DIRECTORY: Final = PropertyInfo(
     name="StateFolder",
     kind="S",
+    syntax="path",
     default=".nfs",
     doc="The directory for lock recovery records. It must move with the group, so keep it on the group's disk.",
     reloadable=False,

@@ -28,6 +28,7 @@ PROPERTIES: Final = (
     PropertyInfo(
         name="Path",
         kind="S",
+        syntax="path",
         required=True,
         doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
     ),
@@ -92,6 +93,7 @@ PROPERTIES: Final = (
     PropertyInfo(
         name="Keytab",
         kind="S",
+        syntax="path",
         doc="The file with the Kerberos keys of nfs/NAME, on the group's disk. A krb5.conf beside it is used.",
         reloadable=False,
         level=2,

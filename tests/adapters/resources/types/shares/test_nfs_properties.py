@@ -12,6 +12,7 @@ from clussvc.resources.types.shares.nfs.client_names import Answer, ClientNames
 from clussvc.resources.types.shares.nfs.kerberos import service_realms
 from clussvc.resources.types.shares.nfs.lock_clients import KEEP_S, LockClients
 from clussvc.resources.types.shares.nfs.rpc_services import SM_MON, SM_UNMON, Caller, RpcServices
+from clussvc.resources.types.shares.nfs_share import NFSShare
 from tests.adapters.resources.types.conftest import refusal, rejected
 
 WRONG = [
@@ -82,7 +83,9 @@ def test_the_kernel_type_names_what_it_lacks():
 )
 def test_commas_inside_an_item_need_no_quotes(name, items):
     text = ",".join(items)
-    assert tuple(items) == items_of("NFS Share", name, text, tuple(each.strip() for each in text.split(",")))
+    assert tuple(items) == items_of(
+        NFSShare.info.property_named(name), text, tuple(each.strip() for each in text.split(","))
+    )
 
 
 @pytest.fixture
