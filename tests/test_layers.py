@@ -11,6 +11,7 @@ import functools
 import graphlib
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -133,22 +134,31 @@ COMPONENTS = {f"clussvc.{name}": (layer, name) for layer, names in LAYERS.items(
 PROJECT = {path.name for path in ROOT.iterdir() if path.is_dir()}
 
 
+class Imports(NamedTuple):
+    at_run_time: set[str]
+    for_types: set[str]
+    """The modules imported under ``TYPE_CHECKING``."""
+
+
 @functools.cache
-def imports(path: Path) -> frozenset[str]:
-    """Return every module that the file imports anywhere, except under ``TYPE_CHECKING``."""
-    found, pending = set(), [ast.parse(path.read_bytes())]
+def imports(path: Path) -> Imports:
+    """Return every module that the file imports anywhere."""
+    found = Imports(set(), set())
+    pending = [(ast.parse(path.read_bytes()), found.at_run_time)]
     while pending:
-        node = pending.pop()
+        node, modules = pending.pop()
         if isinstance(node, ast.Import):
-            found |= {alias.name for alias in node.names}
+            modules.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
             assert node.level == 0, f"{path}: relative import"
-            found |= {name if (name := f"{node.module}.{each.name}") in MODULES else node.module for each in node.names}
+            names = [f"{node.module}.{alias.name}" for alias in node.names]
+            modules.update(name if name in MODULES else node.module for name in names)
         elif isinstance(node, ast.If) and ast.unparse(node.test).endswith("TYPE_CHECKING"):
-            pending += node.orelse
+            pending += [(child, found.for_types) for child in node.body]
+            pending += [(child, modules) for child in node.orelse]
         elif not isinstance(node, ast.expr):
-            pending += ast.iter_child_nodes(node)
-    return frozenset(found)
+            pending += [(child, modules) for child in ast.iter_child_nodes(node)]
+    return found
 
 
 def is_within(module: str, *packages: str) -> bool:
@@ -193,7 +203,7 @@ def test_imports_respect_the_layers():
     forbidden = [
         f"{module} imports {imported}"
         for module, path in MODULES.items()
-        for imported in sorted(imports(path))
+        for imported in sorted(imports(path).at_run_time)
         if not is_allowed(module, imported)
     ]
 
@@ -225,10 +235,15 @@ def test_the_product_cannot_import_a_package_outside_the_table():
 
 
 def test_there_is_no_import_cycle():
-    """Importing a module also runs the ``__init__`` of each package around it that is not the importer's own."""
+    """Importing a module also runs the ``__init__`` of each package around it that is not the importer's own.
+
+    Imports for type annotations count, except where a package declares the modules that it loads on demand.
+    """
     graph = {}
     for module, path in MODULES.items():
-        direct = imports(path) & MODULES.keys()
+        at_run_time, for_types = imports(path)
+        loads_on_demand = path.name == "__init__.py" and "def __getattr__(" in path.read_text()
+        direct = (at_run_time if loads_on_demand else at_run_time | for_types) & MODULES.keys()
         packages = {name.rsplit(".", depth)[0] for name in direct for depth in range(1, name.count(".") + 1)}
         graph[module] = (direct - {module}) | {name for name in packages if not is_within(module, name)}
 
@@ -238,6 +253,6 @@ def test_there_is_no_import_cycle():
 def test_resource_scripts_import_only_the_standard_library():
     """Scripts are copied to other machines, so they must work wherever Python does. Only package names are optional."""
     for path in sorted((ROOT / "resource_scripts").glob("*.py")):
-        for module in imports(path):
+        for module in imports(path).at_run_time:
             optional = module.startswith("clussvc.resources.types.needs") and "except ImportError" in path.read_text()
             assert optional or module.partition(".")[0] in sys.stdlib_module_names, f"{path.name} imports {module}"

@@ -12,16 +12,13 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final, Protocol
 
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark
 from clussvc.resources.types.signatures import CHECK_CONFIG, has_parameters
-
-if TYPE_CHECKING:
-    from clussvc.resources.types.base import ResourceType
 
 __all__ = ["CANNOT_CHECK", "ConfigCheck", "Trial", "has_checker", "run_check"]
 
@@ -152,12 +149,23 @@ def _identity(user: str) -> dict[str, Any]:
     return {"user": account.pw_uid, "group": account.pw_gid, "extra_groups": groups}
 
 
-def has_checker(of_type: type[ResourceType], values: Mapping[str, PropertyValue]) -> bool:
+class CheckedType(Protocol):
+    """The class of a resource type, as far as a configuration check uses it."""
+
+    @property
+    def reports_reload(self) -> bool: ...
+
+    def check_config(self, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]: ...
+
+    def has_config_checker(self, values: Mapping[str, PropertyValue]) -> bool: ...
+
+
+def has_checker(of_type: CheckedType, values: Mapping[str, PropertyValue]) -> bool:
     """Return whether the type has a ``check_config`` that applies to these values."""
     return has_parameters(of_type.check_config, *CHECK_CONFIG) and of_type.has_config_checker(values)
 
 
-def run_check(of_type: type[ResourceType], check: ConfigCheck, limit_s: float = CHECK_TIMEOUT_S) -> tuple[str, ...]:
+def run_check(of_type: CheckedType, check: ConfigCheck, limit_s: float = CHECK_TIMEOUT_S) -> tuple[str, ...]:
     """Return the problems that the type's checker finds, or else its remarks (see ``split_remarks``).
 
     Raises ClusterError(``cannot-check``) if it cannot judge.

@@ -109,5 +109,8 @@ def test_shared_code_knows_no_syntax(package):
 
     assert modules
     assert [] == [
-        (module, name) for module in modules for name in imports(MODULES[module]) if is_within(name, *syntaxes)
+        (module, name)
+        for module in modules
+        for name in imports(MODULES[module]).at_run_time
+        if is_within(name, *syntaxes)
     ]

@@ -49,7 +49,7 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import (
     StandbyClusterWorker,
     conversion_problem,
 )
-from clussvc.resources.types.postgresql.replication.upstream import Upstream
+from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer, Upstream
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.conf_files import listed
 from clussvc.resources.types.postgresql.server.connection import (
@@ -69,7 +69,7 @@ from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, log_file_of
 from clussvc.resources.types.postgresql.server.waiting import wait_for
-from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.resources.types.postgresql.server.worker import Worker
 from clussvc.resources.value_rules import check_absolute
 
 WORKERS: Final[tuple[type[Worker], ...]] = (
@@ -256,7 +256,7 @@ class PostgreSQLReplica(ResourceType):
         data.refuse_second_server(layout.data)  # Its files must not be overwritten.
         self._upstream = Upstream(self.resource, layout, self._programs)
         self._stopping = threading.Event()
-        self._local = LocalServer(
+        self._local = ReplicaServer(
             resource=self.resource,
             layout=layout,
             programs=self._programs,

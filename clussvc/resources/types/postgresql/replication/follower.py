@@ -31,7 +31,7 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import (
     is_standby_cluster,
 )
 from clussvc.resources.types.postgresql.replication.sync import node_of, priorities_in
-from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress
+from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress, ReplicaServer
 from clussvc.resources.types.postgresql.server.connection import (
     SERVER_FULL,
     SqlSession,
@@ -41,7 +41,6 @@ from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY
 from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE, Replay
 from clussvc.resources.types.postgresql.server.timelines import Lineage
-from clussvc.resources.types.postgresql.server.worker import LocalServer
 
 SETTINGS_EVERY_S: Final = 2.0
 RESTARTS_APART_S: Final = 2 * SETTINGS_EVERY_S
@@ -89,7 +88,7 @@ def _has_exited(pidfd: int, limit_s: float) -> bool:
 class Follower:
     """Watches one replica, whose server has been started."""
 
-    def __init__(self, local: LocalServer, process: ServerProcess, cloner: CloneWorker) -> None:
+    def __init__(self, local: ReplicaServer, process: ServerProcess, cloner: CloneWorker) -> None:
         self._local, self._process, self._cloner = local, process, cloner
         self._resource, self._layout, self._upstream = local.resource, local.layout, local.upstream
         self._settings = process.settings

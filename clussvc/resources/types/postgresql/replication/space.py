@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from clussvc.resources.types.postgresql.replication.upstream import Upstream
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server.worker import PrimaryServer
 
 GROWTH: Final = 1.1
 """Allows for partly used blocks, and for writes during the copy."""
@@ -32,7 +32,7 @@ pg_database_size, it needs only the privileges of pg_rewind.
 """
 
 
-def needed_bytes(upstream: Upstream, data: Path, wal: Path | None) -> dict[Path, int]:
+def needed_bytes(upstream: PrimaryServer, data: Path, wal: Path | None) -> dict[Path, int]:
     """Return the space that a copy of the primary needs in each directory. Raises ClusterError."""
     sizes, wal_bytes = json.loads(upstream.query("set jit = off", SIZES))
     needed = Counter({Path(location or data.parent): int(size * GROWTH) for location, size in sizes.items()})

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -36,6 +37,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
     parse_history,
     remove_abandoned_segments,
 )
+from clussvc.resources.types.postgresql.server.worker import LocalServer
 
 CHECKPOINT_TIMEOUT_MS: Final = 600_000
 QUERY_TIMEOUT_MS: Final = 5_000
@@ -304,3 +306,10 @@ def conninfo_text(parameters: Mapping[str, object]) -> str:
     """Return a libpq connection string."""
     escaped = {name: str(value).replace("\\", "\\\\").replace("'", "\\'") for name, value in parameters.items()}
     return " ".join(f"{name}='{value}'" for name, value in escaped.items())
+
+
+@dataclass(kw_only=True)
+class ReplicaServer(LocalServer):
+    """The server on this node, for the code that starts and repairs it and so needs all of :class:`Upstream`."""
+
+    upstream: Upstream

@@ -19,6 +19,7 @@ from clussvc.resources.types.base import STILL_RUNNING, Process
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.config.manager import ConfigManager
 from clussvc.resources.types.postgresql.config.node_files import restore_node_files
+from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
 from clussvc.resources.types.postgresql.server.origin import (
@@ -33,7 +34,6 @@ from clussvc.resources.types.postgresql.server.server_log import ServerLog
 from clussvc.resources.types.postgresql.server.shutdown import end_unfinished_connections, only_archiver_remains
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
-from clussvc.resources.types.postgresql.server.worker import LocalServer
 
 REASON_LENGTH_MAX: Final = 100
 """The text of a failure is truncated, so its reason must leave room for a command that follows."""
@@ -44,7 +44,7 @@ ARCHIVER_GRACE_S: Final = 10.0
 class ServerProcess:
     """The successive servers of one replica, from its start until it goes offline."""
 
-    def __init__(self, local: LocalServer) -> None:
+    def __init__(self, local: ReplicaServer) -> None:
         self._local, self._workers = local, local.workers
         self._resource, self._layout, self._upstream = local.resource, local.layout, local.upstream
         self._archiver = local.worker(ArchiveWorker)

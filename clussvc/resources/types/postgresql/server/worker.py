@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
+from typing import ClassVar, Final, Protocol, TypeVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -14,13 +14,25 @@ from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server.connection import REFUSALS
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
-
-if TYPE_CHECKING:
-    from clussvc.resources.types.postgresql.replication.upstream import Upstream
+from clussvc.resources.types.postgresql.server.timelines import Lineage
 
 W = TypeVar("W", bound="Worker")
 _TRANSIENT: Final = frozenset({"no-answer", "not-permitted", "leader-refuses", *REFUSALS})
 """Errors that are normal during a restart or failover."""
+
+
+class PrimaryServer(Protocol):
+    """What the workers need of the server that a replica follows. See ``replication.upstream.Upstream``."""
+
+    def query(self, *queries: str, limit_ms: int = ...) -> str: ...
+
+    def client_conninfo(self) -> str: ...
+
+    def ensure_slot(self) -> str: ...
+
+    def lineage(self) -> Lineage: ...
+
+    def unusable_error(self, problem: str) -> ClusterError: ...
 
 
 @dataclass(kw_only=True)
@@ -30,7 +42,7 @@ class LocalServer:
     resource: Resource
     layout: ReplicaLayout
     programs: Callable[[], Path]
-    upstream: Upstream
+    upstream: PrimaryServer
     stopping: threading.Event
     is_primary: bool = False
     """As of the follower thread's last poll."""
