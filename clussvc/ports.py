@@ -30,9 +30,6 @@ if TYPE_CHECKING:  # Small helper processes import ports too, and should not hav
     from clussvc.model.resources.resource_type import TypeDeclaration
     from clussvc.model.security.redaction import Redactor
     from clussvc.model.view import LiveView
-    from clussvc.nlb.mac import Address
-    from clussvc.nlb.packets.filter_table import FilterTable, Flow, FrameDecision, Reason
-    from clussvc.nlb.packets.rule_counters import Packets
 
 
 class Clock(Protocol):
@@ -180,60 +177,6 @@ class QuorumDevice(Protocol):
 
     def close(self) -> None:
         """Close the device. The registration and the reservation remain."""
-
-
-class PacketFilter(Protocol):
-    """NLB packet filter: decides which of the frames arriving on one interface this host accepts.
-
-    Only one thread may use it. A failed call raises ClusterError (see ``clussvc.nlb.filter.binding``) and changes
-    nothing.
-    """
-
-    def load(self, table: FilterTable) -> None:
-        """Replace the whole filter table."""
-
-    def keep_until(self, boot_time_ms: int | None) -> None:
-        """Drop all cluster traffic after this CLOCK_BOOTTIME deadline, unless it is extended. None means no
-        deadline.
-        """
-
-    def attach(self, interface: str, *, native: bool = False) -> None:
-        """Start filtering the interface. A table must be loaded first."""
-
-    def detach(self) -> None:
-        """Stop filtering, so that the interface receives everything again. Does nothing if not attached."""
-
-    def attached(self) -> bool:
-        """Return whether the filter is attached to an interface that still exists."""
-
-    def close(self) -> None:
-        """Detach permanently. May be called more than once."""
-
-    def counters(self) -> Mapping[Reason, int]:
-        """Return the number of frames decided so far, by reason."""
-
-    def packets(self) -> Mapping[str, Packets]:
-        """Return the frames decided by each rule since it was first loaded, by title (``Default`` for the default
-        rule).
-        """
-
-    def flows(self, limit: int = 1000) -> tuple[Flow, ...]:
-        """Return up to ``limit`` of the connections and sessions that this host tracks."""
-
-    def occupied(self) -> Mapping[int, frozenset[int]]:
-        """Return, for each rule, the buckets in which this host has connections. The other buckets are idle here."""
-
-    def explain(
-        self,
-        *,
-        client: Address,
-        server: Address,
-        protocol: int = 6,
-        client_port: int = 0,
-        server_port: int = 0,
-        opens: bool = True,
-    ) -> FrameDecision:
-        """Return the decision for such a packet and its reason, without recording or counting anything."""
 
 
 class AgentParameters(Protocol):

@@ -280,12 +280,6 @@ class Session:
         """Add a note that names the command to run next. The web console has buttons instead, and leaves it out."""
         self.note(sentence)
 
-    def clear_notes(self) -> None:
-        """Drop the notes so far, because later steps of the command have outdated them."""
-        self._notes.clear()
-        if self._client is not None:
-            self._client.notes.clear()
-
     @property
     def notes(self) -> list[str]:
         """The notes from the answers and from the command. They are printed to standard error."""

@@ -7,7 +7,7 @@ from typing import Protocol
 
 from clussvc.comms.wire import FrameKind
 from clussvc.consensus.disk.thread import DiskLogThread
-from clussvc.consensus.raft.api import RaftThread
+from clussvc.consensus.raft.thread import RaftThread
 from clussvc.core.actions import AddLogMember, RemoveLogMember
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing, base_timing, disk_timing

@@ -19,7 +19,7 @@ import structlog
 from clussvc import codec
 from clussvc.comms.wire import FrameKind
 from clussvc.consensus.engines import LogEngine
-from clussvc.consensus.raft.api import decode_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
 from clussvc.core.actions import (
     AddLogMember,
     RemoveLogMember,

@@ -25,25 +25,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from clussvc.fencing.agent_run import DETAIL_LENGTH_MAX, OUTPUT_BYTES_MAX, AgentRun, find_agent, run_agent
+from clussvc.fencing.agent_run import OUTPUT_BYTES_MAX, run_agent
 from clussvc.fencing.catalogue import ParameterHelp, parameter_help
 from clussvc.model.errors import ClusterError
-
-__all__ = [
-    "DETAIL_LENGTH_MAX",
-    "OFF",
-    "OUTPUT_BYTES_MAX",
-    "AgentMetadata",
-    "AgentRun",
-    "check_device",
-    "find_agent",
-    "is_off",
-    "read_metadata",
-    "run_agent",
-    "switch_off",
-    "switch_on",
-    "validate",
-]
 
 STATUS_PAUSE_S: Final = 0.2
 """Pause between two checks of whether the machine is off yet."""

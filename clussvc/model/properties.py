@@ -95,11 +95,6 @@ class PropertyDef:
     """Whether the instances of a parallel group get the value of their parent. Read-only properties never do."""
     doc: str = ""
 
-    @property
-    def letters(self) -> str:
-        """The type column of a listing: D, S or M, followed by R if the property is read-only."""
-        return self.kind + ("R" if self.read_only else "")
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BadValue:
@@ -109,17 +104,10 @@ class BadValue:
 
 
 def _flag(
-    name: str,
-    attribute: str,
-    doc: str,
-    *,
-    read_only: bool = False,
-    default: int = 0,
-    level: int = 0,
-    inherited: bool = True,
+    name: str, attribute: str, doc: str, *, default: int = 0, level: int = 0, inherited: bool = True
 ) -> PropertyDef:
     return PropertyDef(
-        name=name, kind="D", attribute=attribute, default=default, maximum=1, form="flag", read_only=read_only,
+        name=name, kind="D", attribute=attribute, default=default, maximum=1, form="flag",
         level=level, inherited=inherited, doc=doc,
     )  # fmt: skip
 

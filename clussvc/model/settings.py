@@ -70,27 +70,6 @@ class Timing:
         """Return whether the lease or the failure detection time is shorter than in the other timing."""
         return self.lease_ms < other.lease_ms or self.silence_ms() < other.silence_ms()
 
-    def validate(self) -> tuple[str, ...]:
-        """Return a message for each problem with these values."""
-        problems = []
-        if not 5 <= self.heartbeat_interval_ms <= 10_000:
-            problems.append(f"heartbeat_interval_ms is {self.heartbeat_interval_ms}; it must be in the range 5..10000")
-        if self.lease_ms < 4 * self.heartbeat_interval_ms:
-            problems.append(
-                f"lease_ms is {self.lease_ms}; it must be at least four heartbeats ({4 * self.heartbeat_interval_ms}),"
-                " or three lost datagrams would stop a healthy node"
-            )
-        if self.release_budget_ms < 50:
-            problems.append(f"release_budget_ms is {self.release_budget_ms}; it must be at least 50")
-        if self.raft_election_ms < 3 * self.raft_heartbeat_ms:
-            problems.append(
-                f"raft_election_ms is {self.raft_election_ms}; it must be at least three times raft_heartbeat_ms"
-                f" ({3 * self.raft_heartbeat_ms})"
-            )
-        if not 0 <= self.drift_ppm <= 100_000:
-            problems.append(f"drift_ppm is {self.drift_ppm}; it must be in the range 0..100000")
-        return tuple(problems)
-
 
 LAN = Timing(
     profile="lan",

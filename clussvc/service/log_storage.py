@@ -18,16 +18,11 @@ from clussvc.comms.wire import FrameKind
 from clussvc.consensus.diagnosis import diagnose_disk, diagnose_journal
 from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.consensus.engines import DiskEngine, LogEngine, LostLogEngine, NoEngine, RaftEngine
-from clussvc.consensus.raft.api import (
-    SNAPSHOT_NAME,
-    DiskStorage,
-    RaftSettings,
-    RaftThread,
-    decode_snapshot,
-    encode_snapshot,
-)
-from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot, store_initial_snapshot
-from clussvc.consensus.raft.values import PriorProgress
+from clussvc.consensus.raft.persistence.initial_snapshot import SNAPSHOT_NAME, initial_snapshot, store_initial_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot, encode_snapshot
+from clussvc.consensus.raft.persistence.storage import DiskStorage
+from clussvc.consensus.raft.thread import RaftThread
+from clussvc.consensus.raft.values import PriorProgress, RaftSettings
 from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.core.actions import SetPeers, SwitchLog
 from clussvc.core.events import Event, FromLog, LeadershipChanged, SlowDisksChanged

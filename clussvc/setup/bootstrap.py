@@ -39,7 +39,7 @@ from clussvc.comms.heartbeats import KEY_BYTES
 from clussvc.comms.join_token import parse_token
 from clussvc.comms.key_ring import HISTORY_FILES
 from clussvc.comms.request import request_join
-from clussvc.consensus.raft.api import decode_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
 from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.checks.names import check_name
 from clussvc.global_update.updates import CreateCluster

@@ -49,10 +49,6 @@ WAIT_S: Final = 10.0
 WAIT_S_MAX: Final = 86_400.0
 
 BOOTSTRAP_FILE: Final = "birth.json"
-PRESERVED_FILES: Final = re.compile(r"service\.log.*|lock")
-"""Files that are kept. The service log is a record and holds no secrets. The lock file is empty, and if it were
-removed, another process could lock a new one while this cleanup holds the old one.
-"""
 OWN: Final = re.compile(
     r"birth\.json|keys|log(-\d+)?|cluster\.db(-wal|-shm|-journal)?|run|boot|machine|forgotten|overruled|outdated|clone|lost"
     r"|\.(birth\.json|boot|machine|forgotten|overruled|outdated|clone)\.new"

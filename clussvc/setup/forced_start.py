@@ -30,8 +30,8 @@ from clussvc.comms.key_ring import member_contexts
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.comms.wire import FrameKind
 from clussvc.configdb.store import SqliteConfigStore
-from clussvc.consensus.raft.api import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
 from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.core.events import Committed, ConfigInstalled

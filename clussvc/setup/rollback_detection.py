@@ -85,7 +85,6 @@ class RollbackDetector:
 
     def __init__(self, file: NodeConfig, *, machine: Callable[[], str] = vm_generation_id) -> None:
         """Read the markers and compare the VM Generation ID. Raises ClusterError(``write-failed``)."""
-        self._node_config = file
         self._directory = file.data
         self._high_water_file = high_water_file(file.data)
         self._owner = f"{file.cluster_id} {file.node_id}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping
 from enum import IntEnum, unique
 from typing import Final
 
@@ -26,19 +25,6 @@ class ExitCode(IntEnum):
     UNFINISHED = 8
     INTERRUPTED = 130
 
-
-MEANINGS: Final[Mapping[ExitCode, str]] = {
-    ExitCode.SUCCESS: "Success, also if nothing needed to be changed",
-    ExitCode.FAILED: "The cluster refused the change, or the operation failed",
-    ExitCode.USAGE: "The command line or a value is invalid; nothing was changed",
-    ExitCode.UNHEALTHY: "With `--check`: the health is not ok. With `--check-online`: the group is not online",
-    ExitCode.NOT_FOUND: "There is no object with that name",
-    ExitCode.DENIED: "Access was denied",
-    ExitCode.UNAVAILABLE: "The cluster service does not respond, or its node has no quorum",
-    ExitCode.NEEDS_FORCE: "The change is risky and was not made; `--force` makes it",
-    ExitCode.UNFINISHED: "The wait ended while the operation continues, or its outcome is unknown",
-    ExitCode.INTERRUPTED: "The command was interrupted",
-}
 
 _BY_CODE: Final = {
     "bad-document": ExitCode.USAGE,

@@ -10,10 +10,25 @@ from pathlib import Path
 
 import click
 
-from cluster_cli.verbs import errors, parser, program
+from cluster_cli.verbs import parser, program
+from cluster_cli.verbs.errors import ExitCode
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/commands.md"
 GENERATED = re.compile(r"(?<=<!-- generated: )([a-z ]+) -->\n.*?(?=<!-- end -->)", re.DOTALL)
+
+
+MEANINGS = {
+    ExitCode.SUCCESS: "Success, also if nothing needed to be changed",
+    ExitCode.FAILED: "The cluster refused the change, or the operation failed",
+    ExitCode.USAGE: "The command line or a value is invalid; nothing was changed",
+    ExitCode.UNHEALTHY: "With `--check`: the health is not ok. With `--check-online`: the group is not online",
+    ExitCode.NOT_FOUND: "There is no object with that name",
+    ExitCode.DENIED: "Access was denied",
+    ExitCode.UNAVAILABLE: "The cluster service does not respond, or its node has no quorum",
+    ExitCode.NEEDS_FORCE: "The change is risky and was not made; `--force` makes it",
+    ExitCode.UNFINISHED: "The wait ended while the operation continues, or its outcome is unknown",
+    ExitCode.INTERRUPTED: "The command was interrupted",
+}
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -71,7 +86,7 @@ def common_options() -> str:
 
 
 def exit_codes() -> str:
-    return table(("Exit code", "Meaning"), ((str(code.value), errors.MEANINGS[code]) for code in errors.ExitCode))
+    return table(("Exit code", "Meaning"), ((str(code.value), MEANINGS[code]) for code in ExitCode))
 
 
 def page() -> str:

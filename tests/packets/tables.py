@@ -8,7 +8,7 @@ from typing import Any
 from clussvc.model.ids import HostId
 from clussvc.nlb.bucket_map import BucketMap, empty_map, next_map
 from clussvc.nlb.config.port_rule import FilteringMode, PortRule, parse_rules
-from clussvc.nlb.packets.filter_table import FilterTable, RuleBuckets, all_to
+from clussvc.nlb.packets.filter_table import FilterTable, RuleBuckets
 from tests.packets.frames import CLUSTER_MAC, OWN_MAC
 
 SEED = bytes(range(16))
@@ -24,6 +24,11 @@ def rules_of(*texts: str) -> tuple[PortRule, ...]:
     rules, problems = parse_rules(texts)
     assert not problems, problems
     return rules
+
+
+def all_to(host: int, buckets: int) -> RuleBuckets:
+    """Return buckets that all belong to one host, as with Single and for the default rule."""
+    return RuleBuckets(owners=(host,) * buckets)
 
 
 def table(*texts: str, host: int = 1, hosts: int = 2, buckets: int = 60, **changes: Any) -> FilterTable:

@@ -18,10 +18,11 @@ from typing import Any
 import pytest
 import yaml
 
-from clussvc.nlb.filter.binding import NativeFilter, XdpFilter
+from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.packets.filter_table import FilterTable, FrameVerdict, Reason, RuleBuckets
-from clussvc.nlb.packets.reference_filter import Flows, decide
 from tests.packets.described import answer_of, frame_of
+from tests.packets.native_filter import NativeFilter
+from tests.packets.reference_filter import Flows, decide
 from tests.packets.tables import table
 
 SCENARIOS = sorted((Path(__file__).parent / "described").glob("*.yaml"))

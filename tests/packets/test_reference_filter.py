@@ -9,10 +9,11 @@ import sys
 from collections import Counter
 from dataclasses import replace
 
-from clussvc.nlb.filter.binding import NativeFilter, XdpFilter
+from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.packets.filter_table import FlowTimes, FrameDecision, FrameVerdict, Reason
-from clussvc.nlb.packets.reference_filter import Flows, decide, siphash13
+from tests.packets.native_filter import NativeFilter
 from tests.packets.random_frames import Frames, random_table
+from tests.packets.reference_filter import Flows, decide, siphash13
 
 SEEDS = 100
 FRAMES = 200

@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Self
 
-from clussvc.consensus.raft.api import RaftSettings
+from clussvc.consensus.raft.values import RaftSettings
 from clussvc.core.actions import (
     Action,
     AddLogMember,

@@ -127,7 +127,6 @@ class DiskLogThread:
         self._wake = threading.Condition()
         self._calls: deque[Callable[[int], None]] = deque()
         self._inbox_bytes = 0
-        self._frames_dropped = 0
         self._stopping = False
         self._giving_back = False
         self._free = threading.Event()
@@ -170,7 +169,6 @@ class DiskLogThread:
         size = len(frame)
         with self._wake:
             if self._inbox_bytes + size > INBOX_BYTES_MAX:
-                self._frames_dropped += 1
                 return
             self._inbox_bytes += size
 

@@ -12,8 +12,6 @@ The filter lives only as long as its object: the kernel detaches it when the pro
 keep their own MAC address (unicast without masking, multicast, IGMP) then accept no cluster traffic, because frames for
 the cluster's MAC address are not addressed to them.
 
-:class:`NativeFilter` makes the same decisions in this process, for tests, tools and ``explain``.
-
 The filter needs no iptables or nftables rules. It only accepts or drops incoming frames, and replies go straight to the
 client (direct server return).
 """
@@ -22,9 +20,7 @@ from __future__ import annotations
 
 import errno
 import socket
-import struct
 import time
-from array import array
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv6Address
@@ -48,6 +44,7 @@ from clussvc.nlb.packets.filter_table import (
     RuleBuckets,
 )
 from clussvc.nlb.packets.rule_counters import DEFAULT_TITLE, Packets, RuleCounters
+from clussvc.nlb.packets.synthetic_frames import PacketQuery
 
 if TYPE_CHECKING:
     from clussvc.native import NlbFlowTuple
@@ -81,7 +78,7 @@ _AFFINITIES: Final = {Affinity.NONE: 0, Affinity.SINGLE: 1, Affinity.NETWORK: 2}
 _DIRTY, _KEPT = 0x80, 0x40
 _FILTER_ICMP, _REVERSE, _TRANSIT, _REWRITE = 1, 2, 4, 8
 _NO_RULE: Final = 255
-_OPENING_TABLE, _OPEN_TABLE, _FRAGMENTS_TABLE = 0, 1, 2
+_OPEN_TABLE, _FRAGMENTS_TABLE = 1, 2
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 
 TCP, UDP, GRE, ESP = 6, 17, 47, 50
@@ -180,56 +177,9 @@ def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> FrameDec
     )
 
 
-class NativeFilter:
-    """The packet filter in user space, which makes the same decisions as the kernel filter. The caller supplies the
-    frames and the time.
-    """
-
-    def __init__(self, table: FilterTable, *, flows_max: int = 4096) -> None:
-        """Create the filter. ``flows_max`` is a power of two in 16..4194304, or 0 to track no flows."""
-        self._table = build(table)
-        self._flows_max = flows_max
-        self._flows = NlbFlows(flows_max) if flows_max else None
-
-    def load(self, table: FilterTable) -> None:
-        """Replace the table. Tracked flows are kept."""
-        self._table = build(table)
-
-    def decide(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
-        """Return the decision for an Ethernet frame. ``now_ms`` must not decrease."""
-        return _decision(self._table.decide(frame, self._flows, now_ms))
-
-    def what_if(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
-        """Return what :meth:`decide` would, without recording anything."""
-        flows = None
-        if self._flows is not None:
-            flows = NlbFlows(self._flows_max)
-            for entry in self._flows.entries():
-                flows.put(*entry)
-        return _decision(self._table.decide(frame, flows, now_ms))
-
-    def decide_all(self, frames: Sequence[bytes], now_ms: int = 0) -> list[tuple[FrameVerdict, Reason, int, int]]:
-        """Return the verdict, reason, owner and rule number for each frame. Releases the GIL meanwhile.
-
-        The owner is 0 if there is none or none was looked up. The rule number is 255 if none was looked up.
-        """
-        ends = array("I")
-        end = 0
-        for frame in frames:
-            end += len(frame)
-            ends.append(end)
-        out = bytearray(4 * len(frames))
-        self._table.decide_batch(b"".join(frames), ends, out, self._flows, now_ms)
-        return [(_VERDICTS[out[at]], _REASONS[out[at + 1]], out[at + 2], out[at + 3]) for at in range(0, len(out), 4)]
-
-    def flows(self, now_ms: int = 0) -> tuple[Flow, ...]:
-        """Return the tracked flows, except fragments."""
-        entries = self._flows.entries() if self._flows is not None else []
-        return tuple(_flow(entry, now_ms, 1.0) for entry in entries if entry[0] != _FRAGMENTS_TABLE)
-
-    def occupied(self, now_ms: int = 0) -> Mapping[int, frozenset[int]]:
-        """See :meth:`XdpFilter.occupied`."""
-        return _occupied(self._flows.count(self._table, now_ms) if self._flows is not None else {})
+def decide(table: FilterTable, frame: bytes) -> FrameDecision:
+    """Return the decision for an Ethernet frame, made in this process and without any tracked flows."""
+    return _decision(build(table).decide(frame, None, 0))
 
 
 def _flow(entry: NlbFlowTuple, now_ticks: int, tick_ms: float) -> Flow:
@@ -629,27 +579,15 @@ class _kernel_errors:
 def example_frame(
     table: FilterTable, client: Address, server: Address, protocol: int, client_port: int, server_port: int, opens: bool
 ) -> bytes:
-    """Build the frame that such a client would send."""
-    if protocol == TCP:
-        flags = 0x02 if opens else 0x10
-        transport = struct.pack(">HHIIBBHHH", client_port, server_port, 0, 0, 0x50, flags, 1024, 0, 0)
-    elif protocol == UDP:
-        transport = struct.pack(">HHHH", client_port, server_port, 8, 0)
-    elif protocol == GRE:
-        transport = struct.pack(">HH", 0x3001, 0x880B)
-    else:
-        raise ValueError(f"cannot build a packet of protocol {protocol}")
-    source, destination = client, server
+    """Build the TCP, UDP or GRE frame that such a client would send, as this filter would see it."""
     if table.reverse:
-        source, destination = server, client
-        if protocol != GRE:
-            transport = transport[2:4] + transport[:2] + transport[4:]
-    if client.version != server.version:
-        raise ValueError("client and server must have the same address family")
-    if server.version == 4:
-        head = struct.pack(">BBHHHBBH", 0x45, 0, 20 + len(transport), 0, 0, 64, protocol, 0)
-        packet = b"\x08\x00" + head + source.packed + destination.packed
-    else:
-        head = struct.pack(">IHBB", 6 << 28, len(transport), protocol, 64)
-        packet = b"\x86\xdd" + head + source.packed + destination.packed
-    return table.cluster_mac + bytes(6) + packet + transport
+        client, client_port, server, server_port = server, server_port, client, client_port
+    query = PacketQuery(
+        protocol={TCP: "tcp", UDP: "udp", GRE: "gre"}[protocol],
+        client=client,
+        client_port=client_port,
+        server=server,
+        server_port=server_port,
+        flags="syn" if opens else "",
+    )
+    return query.frame(table.cluster_mac)

@@ -10,7 +10,7 @@ from clussvc.linux.syscalls import boottime_ms
 from clussvc.nlb import host_warnings
 from clussvc.nlb.bucket_map import bucket_counts
 from clussvc.nlb.control import HostAdminState, RuleAdminState
-from clussvc.nlb.filter.binding import ESP, FLOWS_DEFAULT, GRE, TCP, UDP, NativeFilter
+from clussvc.nlb.filter.binding import ESP, FLOWS_DEFAULT, GRE, TCP, UDP, decide
 from clussvc.nlb.host.facts import HostConfig
 from clussvc.nlb.host.host_filter import HostFilter
 from clussvc.nlb.host.probes import ProbeRunner
@@ -133,7 +133,7 @@ def explain(query: PacketQuery, config: HostConfig, host_filter: HostFilter, tab
         )
     else:
         # These protocols have no ports and no opening packets. Their tracked sessions are not consulted.
-        decision = NativeFilter(table, flows_max=0).decide(query.frame(table.cluster_mac))
+        decision = decide(table, query.frame(table.cluster_mac))
     host = config.host
     owner = next((one for one in config.properties.hosts if one.host == decision.owner), None)
     sentences = [f"Host {host.host} ({host.node}): {decision.verdict.value}. {decision.because(table)}"]

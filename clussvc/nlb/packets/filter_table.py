@@ -140,11 +140,6 @@ class RuleBuckets:
         return tuple(problems)
 
 
-def all_to(host: int, buckets: int) -> RuleBuckets:
-    """Return buckets that all belong to one host, as with Single and for the default rule."""
-    return RuleBuckets(owners=(host,) * buckets)
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FilterTable:
     """The complete configuration of one host's filter. Decisions depend only on it, the frame and the tracked flows."""

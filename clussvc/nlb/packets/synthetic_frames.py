@@ -32,7 +32,7 @@ class PacketQuery:
     server_port: int
     flags: str = ""
 
-    def frame(self, to_mac: bytes, from_mac: bytes = bytes(6)) -> bytes:
+    def frame(self, to_mac: bytes) -> bytes:
         """Return the frame as a host would receive it."""
         body = self._body()
         if isinstance(self.server, IPv4Address):
@@ -40,10 +40,10 @@ class PacketQuery:
             header = struct.pack(
                 "!BBHHHBBH4s4s", 0x45, 0, 20 + len(body), 0, 0, 64, number, 0, self.client.packed, self.server.packed
             )
-            return to_mac + from_mac + b"\x08\x00" + header + body
+            return to_mac + bytes(6) + b"\x08\x00" + header + body
         number = _ICMPV6 if self.protocol == "icmp" else PROTOCOLS[self.protocol]
         header = struct.pack("!IHBB16s16s", 6 << 28, len(body), number, 64, self.client.packed, self.server.packed)
-        return to_mac + from_mac + b"\x86\xdd" + header + body
+        return to_mac + bytes(6) + b"\x86\xdd" + header + body
 
     def _body(self) -> bytes:
         match self.protocol:

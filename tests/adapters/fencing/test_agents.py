@@ -11,15 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.fencing.agents import (
-    OUTPUT_BYTES_MAX,
-    check_device,
-    find_agent,
-    read_metadata,
-    run_agent,
-    switch_off,
-    switch_on,
-)
+from clussvc.fencing.agent_run import OUTPUT_BYTES_MAX, find_agent, run_agent
+from clussvc.fencing.agents import check_device, read_metadata, switch_off, switch_on
 from clussvc.model.errors import ClusterError
 
 METADATA = """<?xml version="1.0" ?>

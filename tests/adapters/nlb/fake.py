@@ -7,14 +7,15 @@ from collections import Counter
 from collections.abc import Mapping
 
 from clussvc.model.errors import ClusterError
-from clussvc.nlb.filter.binding import TCP, NativeFilter, example_frame
+from clussvc.nlb.filter.binding import TCP, example_frame
 from clussvc.nlb.mac import Address
 from clussvc.nlb.packets.filter_table import DEFAULT_RULE, FilterTable, Flow, FrameDecision, FrameVerdict, Reason
 from clussvc.nlb.packets.rule_counters import DEFAULT_TITLE, Packets
+from tests.packets.native_filter import NativeFilter
 
 
 class FakeFilter:
-    """Fake of the port ``PacketFilter``. ``interfaces`` are the interfaces that exist."""
+    """Fake of ``XdpFilter``. ``interfaces`` are the interfaces that exist."""
 
     def __init__(self, interfaces: set[str]) -> None:
         self.interfaces = interfaces

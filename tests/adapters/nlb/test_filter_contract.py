@@ -1,4 +1,4 @@
-"""The contract of the port ``PacketFilter``, on the filter in the kernel and on the fake."""
+"""The contract of the packet filter, on the filter in the kernel and on its C core in user space."""
 
 from __future__ import annotations
 
@@ -10,15 +10,14 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.nlb.filter.binding import XdpFilter
-from clussvc.nlb.packets.filter_table import FrameVerdict, Reason, RuleBuckets, all_to
+from clussvc.nlb.packets.filter_table import FrameVerdict, Reason, RuleBuckets
 from clussvc.nlb.packets.rule_counters import Packets
-from clussvc.ports import PacketFilter
 from tests.adapters.nlb.conftest import Wire
 from tests.adapters.nlb.fake import FakeFilter
 from tests.packets.frames import ACK, FIN, RST, Packet
-from tests.packets.tables import table
+from tests.packets.tables import all_to, table
 
-Subject = tuple[PacketFilter, Callable[[bytes], bool], str]
+Subject = tuple[XdpFilter | FakeFilter, Callable[[bytes], bool], str]
 """The filter, a function that passes a frame to it, and an existing interface."""
 
 

@@ -16,13 +16,14 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId
 from clussvc.nlb.filter import binding
-from clussvc.nlb.filter.binding import NativeFilter, XdpFilter
+from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.filter.netlink import xdp_programs
-from clussvc.nlb.packets import reference_filter
-from clussvc.nlb.packets.filter_table import FlowState, FlowTimes, FrameVerdict, Reason, RuleBuckets, all_to
+from clussvc.nlb.packets.filter_table import FlowState, FlowTimes, FrameVerdict, Reason, RuleBuckets
 from tests.adapters.nlb.conftest import Wire, ip
+from tests.packets import reference_filter
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet
-from tests.packets.tables import table
+from tests.packets.native_filter import NativeFilter
+from tests.packets.tables import all_to, table
 
 
 def boot_time_ms() -> int:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.consensus.raft.api import RaftSettings
+from clussvc.consensus.raft.values import RaftSettings
 from tests.adapters.raft.world import SETTINGS, World
 
 MakeWorld = Callable[..., World]

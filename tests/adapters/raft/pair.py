@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from clussvc.consensus.raft import wire
-from clussvc.consensus.raft.api import OutcomeKind, RaftSettings
+from clussvc.consensus.raft.values import OutcomeKind, RaftSettings
 from tests.adapters.raft.stock import StockCluster, commands, stock_library
 from tests.adapters.raft.world import World
 

@@ -30,8 +30,8 @@ from pysyncobj.journal import createJournal
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
-from clussvc.consensus.raft.api import Outcome, OutcomeKind
 from clussvc.consensus.raft.library import install
+from clussvc.consensus.raft.values import Outcome, OutcomeKind
 
 CLOCK_READ_S = 20e-6
 TICK_S = 0.01

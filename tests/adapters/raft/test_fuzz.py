@@ -9,7 +9,7 @@ from collections import Counter
 
 import pytest
 
-from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft.values import Outcome, OutcomeKind, RaftSettings
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World
 

@@ -14,10 +14,11 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from clussvc.consensus.raft import wire
-from clussvc.consensus.raft.api import RaftSettings, RaftThread
 from clussvc.consensus.raft.persistence.entries import NO_OPERATION, command_entry_bytes
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, encode_snapshot
 from clussvc.consensus.raft.protocol.snapshot_sender import CHUNK_BYTES, CHUNKS_MAX
+from clussvc.consensus.raft.thread import RaftThread
+from clussvc.consensus.raft.values import RaftSettings
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.pair import commands, ours
 from tests.adapters.raft.test_thread import Counter

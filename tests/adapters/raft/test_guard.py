@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from clussvc.consensus.raft import wire
-from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
 from clussvc.consensus.raft.persistence.entries import NO_OPERATION, command_entry_bytes
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
+from clussvc.consensus.raft.values import Outcome, OutcomeKind, RaftSettings
 from clussvc.model.errors import ClusterError
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World

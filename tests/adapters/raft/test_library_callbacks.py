@@ -12,7 +12,7 @@ from typing import Any
 from pysyncobj import replicated
 
 from clussvc.consensus.raft import wire
-from clussvc.consensus.raft.api import Outcome, OutcomeKind
+from clussvc.consensus.raft.values import Outcome, OutcomeKind
 from tests.adapters.raft.pair import Cluster, StockCluster, acknowledged, commands, message_kind, ours, stock
 from tests.adapters.raft.stock import StockNode
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from clussvc.consensus.raft import wire
-from clussvc.consensus.raft.api import Outcome, OutcomeKind
+from clussvc.consensus.raft.values import Outcome, OutcomeKind
 from tests.adapters.raft.pair import Cluster, StockCluster, acknowledged, commands, message_kind, ours, stock
 
 

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.consensus.raft.api import RaftSettings
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME
-from clussvc.consensus.raft.values import PriorProgress
+from clussvc.consensus.raft.values import PriorProgress, RaftSettings
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.test_guard import commands, others
 from tests.adapters.raft.world import World

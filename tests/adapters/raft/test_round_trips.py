@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from clussvc.consensus.raft import wire
-from clussvc.consensus.raft.api import OutcomeKind
 from clussvc.consensus.raft.protocol.commit_delay import BURST_COMMITS, DELAY_S
+from clussvc.consensus.raft.values import OutcomeKind
 from tests.adapters.raft.conftest import MakeWorld
 
 

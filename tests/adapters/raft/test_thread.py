@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings, RaftThread
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
+from clussvc.consensus.raft.thread import RaftThread
+from clussvc.consensus.raft.values import Outcome, OutcomeKind, RaftSettings
 from clussvc.model.errors import ClusterError
 
 SETTINGS = RaftSettings(election_timeout_ms=600, heartbeat_ms=100, compaction_entries=100)

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft.values import Outcome, OutcomeKind, RaftSettings
 from clussvc.model.ids import NodeId
 from clussvc.quorum.virtual_voter import WitnessDecision, dropped_vote_voter, is_virtual_voter, witness_voter
 from tests.adapters.raft.conftest import MakeWorld

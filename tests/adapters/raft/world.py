@@ -14,10 +14,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftNode, RaftSettings
+from clussvc.consensus.raft.node import RaftNode
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.storage import AppendFile
-from clussvc.consensus.raft.values import NO_PRIOR_PROGRESS, PriorProgress
+from clussvc.consensus.raft.values import NO_PRIOR_PROGRESS, Outcome, OutcomeKind, PriorProgress, RaftSettings
 from clussvc.quorum.virtual_voter import split_members
 
 SETTINGS = RaftSettings(election_timeout_ms=300, heartbeat_ms=60, compaction_entries=1_000)

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from clussvc import codec
-from clussvc.consensus.raft.api import SNAPSHOT_NAME, Outcome, OutcomeKind, RaftNode, RaftSettings, Snapshot
-from clussvc.consensus.raft.persistence.initial_snapshot import store_initial_snapshot
-from clussvc.consensus.raft.values import PriorProgress
+from clussvc.consensus.raft.node import RaftNode
+from clussvc.consensus.raft.persistence.initial_snapshot import SNAPSHOT_NAME, store_initial_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot
+from clussvc.consensus.raft.values import Outcome, OutcomeKind, PriorProgress, RaftSettings
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk
 from clussvc.core.events import FromLog, LeadershipChanged, ProposalFailed, ProposalFailure, SlowDisksChanged
 from clussvc.model.errors import ClusterError

@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from clussvc import codec
-from clussvc.consensus.raft.api import RaftSettings, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot, encode_snapshot
+from clussvc.consensus.raft.values import RaftSettings
 from clussvc.core.actions import AddLogMember, Propose, RemoveLogMember, SeekQuorumDisk, SendQuorumChange, SwitchLog
 from clussvc.core.events import PeerOnOldLog, QuorumChangeReceived
 from clussvc.global_update.updates import Proposal

@@ -12,8 +12,8 @@ from clussvc import codec
 from clussvc.comms.wire import FrameKind
 from clussvc.consensus import log_manager as module
 from clussvc.consensus.log_manager import LogFactory, LogManager
-from clussvc.consensus.raft.api import encode_snapshot
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
+from clussvc.consensus.raft.persistence.snapshot_file import encode_snapshot
 from clussvc.core.actions import AddLogMember, RemoveLogMember, SeekQuorumDisk, SendQuorumChange, SwitchLog
 from clussvc.core.events import PeerOnOldLog, QuorumChangeReceived
 from clussvc.model.config import Config

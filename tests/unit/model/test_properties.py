@@ -142,7 +142,7 @@ def test_group_listing_matches_mscs() -> None:
         ("S", "PreferredSite", ""),
         ("S", "SiteFailover", "automatic"),
         ("M", "SecretProperties", ()),
-    ] == [(known.letters, known.name, value) for known, value in common_values(GROUP)]
+    ] == [(known.kind + "R" * known.read_only, known.name, value) for known, value in common_values(GROUP)]
 
 
 def test_changes_are_all_or_nothing() -> None:

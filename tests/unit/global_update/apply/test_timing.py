@@ -65,7 +65,7 @@ def test_invalid_values_are_refused(auto, text):
 def test_derived_times_are_valid_and_never_decrease():
     timings = [timing_for_lease(each) for each in range(LEASE_MS_RANGE[0], LEASE_MS_RANGE[1] + 1, 7)]
 
-    assert not any(each.validate() or each.raft_election_ms < 4 * each.raft_heartbeat_ms for each in timings)
+    assert not any(timing_problems(each) or each.raft_election_ms < 4 * each.raft_heartbeat_ms for each in timings)
     for name in ("heartbeat_interval_ms", "release_budget_ms", "raft_election_ms"):
         assert [getattr(each, name) for each in timings] == sorted(getattr(each, name) for each in timings)
 
@@ -160,3 +160,25 @@ def test_a_change_of_the_timing_leaves_an_open_witness_open(level, stays_open):
     if stays_open:
         world.do(CloseWitness(voters_version=world.config.voters_version), setting(TimingProfile="wan"))
         assert not world.config.witness_open
+
+
+def timing_problems(timing) -> tuple[str, ...]:
+    """Return a message for each problem with these values."""
+    problems = []
+    if not 5 <= timing.heartbeat_interval_ms <= 10_000:
+        problems.append(f"heartbeat_interval_ms is {timing.heartbeat_interval_ms}; it must be in the range 5..10000")
+    if timing.lease_ms < 4 * timing.heartbeat_interval_ms:
+        problems.append(
+            f"lease_ms is {timing.lease_ms}; it must be at least four heartbeats ({4 * timing.heartbeat_interval_ms}),"
+            " or three lost datagrams would stop a healthy node"
+        )
+    if timing.release_budget_ms < 50:
+        problems.append(f"release_budget_ms is {timing.release_budget_ms}; it must be at least 50")
+    if timing.raft_election_ms < 3 * timing.raft_heartbeat_ms:
+        problems.append(
+            f"raft_election_ms is {timing.raft_election_ms}; it must be at least three times raft_heartbeat_ms"
+            f" ({3 * timing.raft_heartbeat_ms})"
+        )
+    if not 0 <= timing.drift_ppm <= 100_000:
+        problems.append(f"drift_ppm is {timing.drift_ppm}; it must be in the range 0..100000")
+    return tuple(problems)

@@ -20,11 +20,11 @@ from clussvc.nlb.bucket_map import (
     single_owner,
 )
 from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule
-from clussvc.nlb.packets.filter_table import FilterTable, FlowState, FrameVerdict, Reason, RuleBuckets, all_to
-from clussvc.nlb.packets.reference_filter import Flows, bucket_of, decide
+from clussvc.nlb.packets.filter_table import FilterTable, FlowState, FrameVerdict, Reason, RuleBuckets
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet
 from tests.packets.random_frames import VIPS, Frames, random_rules
-from tests.packets.tables import SEED
+from tests.packets.reference_filter import Flows, bucket_of, decide
+from tests.packets.tables import SEED, all_to
 
 EVERYWHERE = {Reason.ICMP_EVERYWHERE, Reason.NEIGHBOUR, Reason.FRAGMENT_UNPLACED}
 """The reasons for which every host accepts a frame."""
