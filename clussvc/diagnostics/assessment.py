@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from clussvc.diagnostics.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.diagnostics.rules.sources import find_problems
-from clussvc.diagnostics.snapshot import NO_HISTORY, History, Snapshot
+from clussvc.diagnostics.snapshot import NO_HISTORY, NO_PROBES, History, Probes, Snapshot
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.maintenance_mode import maintenance_reason
@@ -30,13 +30,17 @@ class Assessment:
         now_ms: int,
         history: History = NO_HISTORY,
         figures: ClusterFigures = NO_FIGURES,
+        probes: Probes = NO_PROBES,
     ) -> None:
         """Assess the configuration that the node has applied. ``now_ms`` is the wall clock."""
         self.config = config = observed(config, view)
         self.view = view
         self.is_current = is_current(view)
-        self.snapshot = Snapshot(config=config, view=view, now_ms=now_ms, history=history)
-        self.problems = find_problems(self.snapshot)
+        self.snapshot = Snapshot(config=config, view=view, now_ms=now_ms, history=history, probes=probes)
+        problems = find_problems(self.snapshot)
+        self.problems = [problem for problem in problems if problem.health is not Health.OK]
+        self.latent = [problem for problem in problems if problem.health is Health.OK]
+        """What the probes have found that does not affect health now, such as an offline group that cannot start."""
         self.replications = replications(config, figures if self.is_current else NO_FIGURES)
         self._badly_linked = {node for cut in find_cuts(config.nodes, view.links) for node in cut.suspects}
         self._by_group: dict[str, list[Problem]] = {}

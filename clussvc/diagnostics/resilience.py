@@ -13,6 +13,8 @@ from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.networks import client_network_of
+from clussvc.groups.planning.placement import rejection
+from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.membership.connectivity import interface_states
@@ -20,6 +22,7 @@ from clussvc.membership.fence_levels import fence_levels, is_fenced_when_lost
 from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import bare_reason
+from clussvc.model.problems import Problem, Subject
 from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
 from clussvc.nlb.farm_state import farms
@@ -36,6 +39,15 @@ SHARE = 0.05
 """
 SHARE_IDLE = 0.01
 """Maximum fraction of the time that is spent on the analysis while the configuration is unchanged."""
+_SINGLE_POINT, _TARGET_UNREADY, _MANUAL_FAILOVER = "single-point-of-failure", "target-not-ready", "manual-site-failover"
+_REMEDIES = {
+    "node": "Start any node that is down, or add a node, a witness or possible owners.",
+    "network": "Add a second network, or give this one redundant interfaces and switches.",
+    "site": "Spread the voters evenly, with a witness at a third site.",
+    _TARGET_UNREADY: "Fix that on the target node.",
+    _MANUAL_FAILOVER: "Keep that command at hand, or set SiteFailover=automatic.",
+}
+"""By the code of a problem, or else by the kind of the lost object."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,8 +71,7 @@ def node_failure_problems(
     config: Config, *, now_ms: int, checked: Config | None = None
 ) -> Mapping[NodeId, tuple[str, ...]]:
     """Return the problems that the failure of each running node would cause. An empty tuple means none."""
-    up = (NodesDie(nodes=(node.id,), what=node.name) for node in config.nodes.values() if node.up)
-    return {loss.nodes[0]: tuple(problems_after(config, loss, now_ms, checked)) for loss in up}
+    return {loss.nodes[0]: tuple(problems_after(config, loss, now_ms, checked)) for loss in losses_of(config, "node")}
 
 
 def _combine(against: Mapping[NodeId, tuple[str, ...]]) -> Resilience:
@@ -107,11 +118,19 @@ def tolerates_failure(config: Config, kind: str, *, now_ms: int, checked: Config
     """
     if kind == "node":
         return _combine(node_failure_problems(config, now_ms=now_ms, checked=checked))
-    networks = (loss_of_network(config, each) for each in config.all_networks if each.role)
-    each_one = list(networks if kind == "network" else sites(config).values())
-    problems = (found for loss in each_one for found in problems_after(config, loss, now_ms, checked))
-    because = tuple(problems) if each_one else (NO_SITES,)
+    losses = losses_of(config, kind)
+    problems = (sentence for loss in losses for sentence in problems_after(config, loss, now_ms, checked))
+    because = tuple(problems) if losses else (NO_SITES,)
     return Resilience(safe=not because, because=because)
+
+
+def losses_of(config: Config, kind: str) -> list[NodesDie]:
+    """Return the failure of each ``node`` that is up, of each ``network``, or of each ``site``."""
+    if kind == "node":
+        return [NodesDie(nodes=(node.id,), what=node.name) for node in config.nodes.values() if node.up]
+    if kind == "network":
+        return [loss_of_network(config, network) for network in config.all_networks if network.role]
+    return list(sites(config).values())
 
 
 def sites(config: Config) -> dict[str, NodesDie]:
@@ -148,36 +167,49 @@ def second_failure_problems(config: Config, node: Node, now_ms: int) -> Iterator
 
 
 def problems_after(config: Config, loss: NodesDie, now_ms: int, checked: Config | None = None) -> Iterator[str]:
+    """Yield the :func:`consequences` of a loss as sentences."""
+    return (problem.sentence for problem in consequences(config, loss, now_ms, checked))
+
+
+def consequences(config: Config, loss: NodesDie, now_ms: int, checked: Config | None = None) -> Iterator[Problem]:
     """Yield the problems that the loss would cause. There are none if everything would come online again.
 
     ``checked`` has the results of readiness checks made just now. They decide whether a target is ready, but not which
     target is chosen, because a failover knows only the stored results.
     """
+    is_node = [loss.what] == [config.node_name(node) for node in loss.nodes]
+    kind = "network" if loss.is_network else "node" if is_node else "site"
+    for code, text in _effects(config, loss, now_ms, checked):
+        remedy = _REMEDIES.get(code, _REMEDIES[kind])
+        yield Subject("configuration", kind, loss.what).warning(code, f"Without {loss.what}, {text}", remedy)
+
+
+def _effects(config: Config, loss: NodesDie, now_ms: int, checked: Config | None) -> Iterator[tuple[str, str]]:
     if loss.unreached:
-        yield f"Without {loss.what}, clients would not reach {', '.join(loss.unreached[:10])}."
+        yield _SINGLE_POINT, f"clients would not reach {', '.join(loss.unreached[:10])}"
     projection = project(config, loss, now_ms=now_ms)
     if not projection.what_if.holds:
-        yield f"Without {loss.what}, {projection.what_if.quorum}"
+        yield _SINGLE_POINT, projection.what_if.quorum
         return
     for node in loss.nodes:
         if is_fenced_when_lost(config, node) and not fence_levels(config, node):
-            name = config.node_name(node)
-            cause = f"FencingRequired is 1, and {name} has a disabled fence device in every level"
-            yield f"Without {loss.what}, its groups would not fail over: {cause}."
+            cause = f"FencingRequired is 1, and {config.node_name(node)} has a disabled fence device in every level"
+            yield _SINGLE_POINT, f"its groups would not fail over: {cause}"
     if checked is not None:
         nodes = {
             key: replace(each, unready=checked.nodes[key].unready) for key, each in projection.config.nodes.items()
         }
         projection = replace(projection, config=replace(projection.config, nodes=nodes))
-    problems = list(_placement_problems(config, projection)) or list(
-        failure_warnings(config, projection.config, now_ms, starts_only=True).values()
-    )
+    problems = list(_placement_problems(config, projection))
+    if not problems:
+        doubts = failure_warnings(config, projection.config, now_ms, starts_only=True)
+        problems = [(_TARGET_UNREADY, doubt) for doubt in doubts.values()]
     for name in map(config.node_name, loss.nodes):
-        problems = [problem.replace(f" {name} is down", f" {name} would be down") for problem in problems]
-    yield from (f"Without {loss.what}, {each}" for each in problems)
+        problems = [(code, text.replace(f" {name} is down", f" {name} would be down")) for code, text in problems]
+    yield from problems
     if not problems and _has_indirect_outages(config):
         warnings = assess(Comparison.of(config, projection)).warnings
-        yield from (f"Without {loss.what}: {each.text}" for each in warnings if each.risky)
+        yield from ((_SINGLE_POINT, warning.text) for warning in warnings if warning.risky)
 
 
 def _has_indirect_outages(config: Config) -> bool:
@@ -185,21 +217,28 @@ def _has_indirect_outages(config: Config) -> bool:
     return any(farms(config)) or any(replicas_used_by(config, each) for each in config.resources.values())
 
 
-def _placement_problems(config: Config, projection: Projection) -> Iterator[str]:
-    """Yield the groups that would get no node, or one that is not ready for them."""
+def _placement_problems(config: Config, projection: Projection) -> Iterator[tuple[str, str]]:
+    """Yield a code and a sentence for each group that would get no node, or one that is not ready for it."""
     outcome = projection.what_if
     # Ignore groups that have no owner even now.
     ownerless = {change.group for change in outcome.changes if change.after is None and change.before is not None}
     for group in config.groups.values():
         if group.name in ownerless and _serves(config, group):
             reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
-            yield f"no node could take {reason}"
+            code = _MANUAL_FAILOVER if _waits_for_manual_move(projection.config, group) else _SINGLE_POINT
+            yield code, f"no node could take {reason}"
         elif group.id in projection.blocked and may_be_running(config, group) and _loses_service(projection, group):
-            yield f"{group.name} would stop: {bare_reason(projection.blocked[group.id])}."
+            yield _SINGLE_POINT, f"{group.name} would stop: {bare_reason(projection.blocked[group.id])}."
     for doubt in readiness_warnings(config, projection.config):
         moved = (each for each in config.groups.values() if doubt.startswith(f"{each.name}: "))
         if any(one.persistent_state for each in moved for one in config.resources_of(each.id)):
-            yield f"a group would move to a node that is not ready for it: {doubt}"
+            yield _TARGET_UNREADY, f"a group would move to a node that is not ready for it: {doubt}"
+
+
+def _waits_for_manual_move(after: Config, group: Group) -> bool:
+    resources = list(after.resources_of(group.id))
+    able = [node for node in after.nodes if not rejection(after, resources, node)]
+    return manual_failover_wait(after, after.groups.get(group.id, group), able) is not None
 
 
 def _loses_service(projection: Projection, group: Group) -> bool:

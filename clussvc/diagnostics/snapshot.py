@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
 
-from clussvc.model.config import Config, Resource
+from clussvc.groups.probing import Conflict
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.problems import Problem
+from clussvc.model.problems import Problem, Subject
+from clussvc.model.resources.claims import Declared
 from clussvc.model.suggestions import advice, command
 from clussvc.model.view import LiveView
 
@@ -43,6 +47,44 @@ class History:
 
 NO_HISTORY = History()
 
+Answers = Mapping[str, Mapping[str, Any]]
+"""Replies by node name; see :mod:`clussvc.service.queries.node_query`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Probes:
+    """What the nodes have answered just now. A rule prefers an answer to the node's stored report."""
+
+    groups: Sequence[GroupId] = ()
+    """The groups that were probed; none means the whole cluster."""
+    ready: Answers = field(default_factory=dict)
+    suspension: Answers = field(default_factory=dict)
+    machines: Answers = field(default_factory=dict)
+    hosts: Answers = field(default_factory=dict)
+    paths: Sequence[Mapping[str, Any]] = ()
+    certificates: Mapping[str, str] = field(default_factory=dict)
+    farms: Mapping[ResourceId, Answers] = field(default_factory=dict)
+    quorum_access: Mapping[str, str | None] = field(default_factory=dict)
+    """By node: why it cannot use the quorum disk or witness; empty if it can; None if unknown."""
+    witness_trials: Answers = field(default_factory=dict)
+    conflicts: Sequence[Conflict] = ()
+    unprobed: Sequence[Problem] = ()
+    host_warnings: Mapping[tuple[str, str], Sequence[str]] = field(default_factory=dict)
+    """The nodes whose resource probes gave each warning and remedy."""
+    pacemaker: Sequence[str] = ()
+    claims: Declared = field(default_factory=dict)
+    claims_error: str = ""
+    addresses: Sequence[Problem] = ()
+    subnet_remedies: Mapping[str, str] = field(default_factory=dict)
+    """The remedy for each of these addresses on a node that lacks its subnet."""
+    stored: Config | None = None
+    """The configuration on which the planner would decide a failover."""
+    checked: Config | None = None
+    """The same with the results of ``ready``."""
+
+
+NO_PROBES = Probes()
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Snapshot:
@@ -54,10 +96,21 @@ class Snapshot:
     now_ms: int
     """Wall-clock time."""
     history: History = NO_HISTORY
+    probes: Probes = NO_PROBES
 
 
 Rule = Callable[[Snapshot], Iterable[Problem]]
 """A pure function that finds one kind of problem."""
+
+
+def listed_name(config: Config, group: Group) -> str:
+    """Return the name under which a group is listed: for an instance, that of its parallel group."""
+    return config.groups[group.instance_of or group.id].name
+
+
+def about_resource(config: Config, resource: Resource, area: str, node: str = "") -> Subject:
+    """Return a resource as the object of a check."""
+    return Subject(area, "resource", resource.name, listed_name(config, config.groups[resource.group]), node)
 
 
 def restart_advice(intro: str, config: Config, resource: Resource) -> str:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from clussvc.global_update.apply.ownership import requested_start_node
 from clussvc.global_update.instances import primary_resources_of, resource_instances
@@ -29,8 +30,10 @@ _WEAK = (Evidence.REPORTED, Evidence.CLAIMED)
 class Conflict:
     """A service that is, or may be, active outside the cluster."""
 
+    resource: str
     node: str
-    text: str
+    summary: str
+    cause: str
     remedy: str
     blocks: bool
     """Whether starting the resource would run the service twice."""
@@ -40,6 +43,11 @@ class Conflict:
     """Whether the group could still be started on the node where the service is active."""
     adoptable: bool = False
     """Whether ``cluster /adopt`` could take the service over."""
+
+    @property
+    def text(self) -> str:
+        """The summary and the cause, as a sentence."""
+        return f"{self.summary}: {self.cause}."
 
 
 def being_started(before: Config, after: Config) -> list[Resource]:
@@ -141,8 +149,10 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: ProbeResul
             blocks = all(each is not None and each.evidence is Evidence.CLAIMED for each in found.values())
             verb = "is already" if blocks else "may already be"
             yield Conflict(
+                resource=resource.name,
                 node=names,
-                text=f"{resource.name!r} {verb} active on {names}: {doubtful[0][1].text}.",
+                summary=f"{resource.name!r} {verb} active on {names}",
+                cause=doubtful[0][1].text,
                 remedy="Make sure that it does not run outside the cluster.",
                 blocks=blocks,
                 group=resource.group if blocks else None,
@@ -164,26 +174,27 @@ def with_alternatives(config: Config, found: Sequence[Conflict]) -> Iterator[Con
 
 
 def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activity) -> Conflict:
-    name, detail = config.node_name(node), activity.text.rstrip(".")
+    name = config.node_name(node)
+    conflict = partial(Conflict, resource=resource.name, node=name, cause=activity.text.rstrip("."))
     remedy = "Make sure that it does not run there."
     if activity.evidence is Evidence.UNKNOWN:
-        text = f"{resource.name!r} could not be probed on {name}: {detail}."
-        return Conflict(node=name, text=text, remedy=remedy, blocks=False)
+        summary = f"{resource.name!r} could not be probed on {name}"
+        return conflict(summary=summary, remedy=remedy, blocks=False)
     if activity.evidence is Evidence.SIMILAR:
-        text = f"{resource.name!r} may already be active on {name}: {detail}."
-        return Conflict(node=name, text=text, remedy="If that is the same service, stop it.", blocks=False)
-    text = f"{resource.name!r} is already active on {name}, outside the cluster: {detail}."
+        summary = f"{resource.name!r} may already be active on {name}"
+        return conflict(summary=summary, remedy="If that is the same service, stop it.", blocks=False)
+    summary = f"{resource.name!r} is already active on {name}, outside the cluster"
     if activity.replaceable and node in _targets(config, resource):
         action = "takes it over" if adopts(resource) else "stops it first"
         remedy = f"The cluster {action} when the resource starts there."
-        return Conflict(node=name, text=text, remedy=remedy, blocks=False, group=resource.group, replaceable=True)
+        return conflict(summary=summary, remedy=remedy, blocks=False, group=resource.group, replaceable=True)
     remedy = f"Stop it on {name} and make sure that it does not start at boot."
     group = config.groups[resource.group]
     may_own = all(node in probed_on(config, each) for each in config.resources_of(group.id))
     adoptable = activity.replaceable and may_own and not managed_on(config, resource)
     replaceable = adoptable and not group.parallel
-    return Conflict(
-        node=name, text=text, remedy=remedy, blocks=True, group=group.id, replaceable=replaceable, adoptable=adoptable
+    return conflict(
+        summary=summary, remedy=remedy, blocks=True, group=group.id, replaceable=replaceable, adoptable=adoptable
     )
 
 

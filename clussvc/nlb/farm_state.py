@@ -14,6 +14,7 @@ from enum import Enum, unique
 from clussvc.global_update.instances import resource_instances
 from clussvc.model.config import Config, Resource
 from clussvc.model.index import index_of
+from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
 from clussvc.nlb import host_warnings
 from clussvc.nlb.balancers import MASTER_REMEDY, master_problem, outdated_settings, team_members
@@ -54,14 +55,17 @@ class HostCondition(Enum):
     """The group needs no instance on the node, because all instances run elsewhere."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FarmProblem:
-    """One reason why a farm is not healthy."""
-
-    code: str
-    cause: str
-    next_step: str
-    node: str = ""
+def _problem(farm: Resource, code: str, node: str, cause: str, next_step: str) -> Problem:
+    """Return one fault of a farm. The cause is a sentence, because the event ``nlb.health`` quotes it."""
+    return Problem(
+        code=code,
+        health=Health.DEGRADED,
+        kind="resource",
+        object=farm.name,
+        node=node,
+        cause=cause,
+        next_step=next_step,
+    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,7 +79,7 @@ class FarmHost:
     serves: frozenset[str]
     """The titles of the rules for which the host accepts new clients."""
     serving: bool
-    problems: tuple[FarmProblem, ...]
+    problems: tuple[Problem, ...]
 
     @property
     def node(self) -> str:
@@ -127,7 +131,7 @@ class Farm:
         return f"{name} serves on {serving} of {hosts} host{'s' if hosts > 1 else ''}."
 
     @property
-    def problems(self) -> list[FarmProblem]:
+    def problems(self) -> list[Problem]:
         """All problems, beginning with those that turn clients away."""
         if not self.wanted:
             return []
@@ -137,16 +141,12 @@ class Farm:
             can_start = {host.node for host in self.hosts if host.condition is not HostCondition.SUSPENDED}
             stopped = all(each.code == "nlb-host-stopped" and each.node in can_start for each in of_hosts)
             step = f"Start the hosts: nlb start {name}" if of_hosts and stopped else _see_hosts(name)
-            return [FarmProblem(code="nlb-serves-nobody", cause=self.headline, next_step=step), *of_hosts]
-        unserved = [
-            FarmProblem(
-                code="nlb-rule-unserved",
-                cause=f"No host of {self.resource.name} accepts new clients for port rule '{rule.title}'.",
-                next_step=_see_hosts(name),
-            )
-            for rule in self.rules
-            if not self.serving(rule)
-        ]
+            return [_problem(self.resource, "nlb-serves-nobody", "", self.headline, step), *of_hosts]
+        unserved = []
+        for rule in self.rules:
+            if not self.serving(rule):
+                cause = f"No host of {self.resource.name} accepts new clients for port rule '{rule.title}'."
+                unserved.append(_problem(self.resource, "nlb-rule-unserved", "", cause, _see_hosts(name)))
         return [*unserved, *of_hosts]
 
 
@@ -187,7 +187,7 @@ def _among_others(farm: Farm, host: FarmHost, mates: list[Farm], masters: str) -
     subject = f"The host {host.node} of {farm.resource.name} accepts no new clients"
 
     def excluded(code: str, reason: str, step: str) -> FarmHost:
-        problem = FarmProblem(code=code, node=host.node, cause=f"{subject}{reason}", next_step=step)
+        problem = _problem(farm.resource, code, host.node, f"{subject}{reason}", step)
         return replace(host, serves=frozenset(), serving=False, problems=(problem,))
 
     if host_warnings.SETTINGS in warnings:
@@ -272,7 +272,7 @@ def _condition(here: Resource, desired: HostAdminState) -> HostCondition:
 
 def _host_problems(
     config: Config, base: Resource, node: str, condition: HostCondition, here: Resource | None
-) -> Iterator[FarmProblem]:
+) -> Iterator[Problem]:
     name, target = shlex.quote(base.name), shlex.quote(f"{base.name}:{node}")
     group = shlex.quote(config.groups[base.group].name)
     warnings = here.warnings if here is not None else {}
@@ -282,23 +282,27 @@ def _host_problems(
     if member is not None and member.paused:
         online = f"Resume its node: cluster node resume {shlex.quote(node)}"
     known = {
-        HostCondition.DRAINING: ("stopped", "accepts no new clients since a drainstop", start),
-        HostCondition.STOPPED: ("stopped", "is stopped", start),
-        HostCondition.SUSPENDED: ("stopped", "is suspended", f"Run 'nlb resume {target}', and then start it."),
-        HostCondition.OFFLINE: ("offline", "is offline", online),
+        HostCondition.DRAINING: ("nlb-host-stopped", "accepts no new clients since a drainstop", start),
+        HostCondition.STOPPED: ("nlb-host-stopped", "is stopped", start),
+        HostCondition.SUSPENDED: ("nlb-host-stopped", "is suspended", f"Run 'nlb resume {target}', and then start it."),
+        HostCondition.OFFLINE: ("nlb-host-offline", "is offline", online),
         HostCondition.DOWN: (
-            "down",
+            "nlb-host-down",
             "does not run, because its node is down",
             f"Start the node {node}, or see why it is down: cluster status",
         ),
-        HostCondition.PENDING: ("pending", "is not online yet", f"If this lasts, run: cluster explain {group}"),
+        HostCondition.PENDING: (
+            "nlb-host-pending",
+            "is not online yet",
+            f"If this lasts, run: cluster explain {group}",
+        ),
         HostCondition.FAILED: (
-            "failed",
+            "nlb-host-failed",
             f"has failed: {here.detail.rstrip('.') if here is not None else ''}",
             f"Fix the cause, then retry: cluster group start {group}",
         ),
         HostCondition.DISCONNECTED: (
-            "disconnected",
+            "nlb-host-disconnected",
             "is cut off. " + warnings.get(host_warnings.LINK, warnings.get(host_warnings.HEARTBEATS, "")).rstrip("."),
             f"Check the interface of {node} and its switch port.",
         ),
@@ -309,13 +313,13 @@ def _host_problems(
     if condition in known:
         code, what, step = known[condition]
         cause = f"The host {node} of {base.name} {what}."
-        yield FarmProblem(code=f"nlb-host-{code}", node=node, cause=cause, next_step=step)
+        yield _problem(base, code, node, cause, step)
     elif cause := warnings.get(host_warnings.CONVERGENCE, ""):
         step = f"Compare the hosts: nlb diagnose {name}"
-        yield FarmProblem(code="nlb-not-converged", node=node, cause=cause, next_step=step)
+        yield _problem(base, "nlb-not-converged", node, cause, step)
     elif cause := warnings.get(host_warnings.RELAYED, ""):
         step = "Check the switches and filters between these nodes. They must pass EtherType 0x886F."
-        yield FarmProblem(code="nlb-link-broken", node=node, cause=cause, next_step=step)
+        yield _problem(base, "nlb-link-broken", node, cause, step)
 
 
 def _probe_failure(here: Resource | None, rule: PortRule) -> str:
@@ -335,7 +339,7 @@ def _has_server(config: Config, here: Resource, rule: PortRule) -> bool:
 
 def _rule_problem(
     config: Config, base: Resource, properties: NlbProperties, here: Resource, rule: PortRule
-) -> FarmProblem | None:
+) -> Problem | None:
     """Return why a started host accepts no new clients for a rule."""
     node = config.node_name(config.groups[here.group].owned)
     subject = f"Port rule '{rule.title}' of {base.name}"
@@ -344,10 +348,10 @@ def _rule_problem(
         vip = "all" if rule.vip is None else f"[{rule.vip}]" if rule.vip.version == 6 else str(rule.vip)
         command = shlex.join(["nlb", "enable", f"{vip}:{rule.start_port}", f"{base.name}:{node}"])
         cause = f"{subject} is {desired.name.lower()} on {node}."
-        return FarmProblem(code="nlb-rule-stopped", node=node, cause=cause, next_step=f"Enable it: {command}")
+        return _problem(base, "nlb-rule-stopped", node, cause, f"Enable it: {command}")
     if failure := _probe_failure(here, rule):
         step = f"Check the server on {node}. The host takes clients again once the probe succeeds."
-        return FarmProblem(code="nlb-probe-failed", node=node, cause=failure, next_step=step)
+        return _problem(base, "nlb-probe-failed", node, failure, step)
     server = config.resource_named(rule.resource) if rule.resource else None
     # The server of a failover group runs on one node, and the rule is meant to follow it.
     elsewhere = server is not None and not config.groups[server.group].parallel and server.state is ResourceState.ONLINE
@@ -355,4 +359,4 @@ def _rule_problem(
         return None
     cause = f"{subject} follows {rule.resource}, which is not online on {node}."
     step = f"See why: cluster explain {shlex.quote(rule.resource)}"
-    return FarmProblem(code="nlb-server-offline", node=node, cause=cause, next_step=step)
+    return _problem(base, "nlb-server-offline", node, cause, step)

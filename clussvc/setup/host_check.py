@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -12,6 +12,7 @@ from clussvc.diagnostics.validate.host.facts import Needs, ServerFile
 from clussvc.diagnostics.validate.host.needs import admin_ports, node_needs, node_ports
 from clussvc.diagnostics.validate.host.report import machine_report
 from clussvc.diagnostics.validate.host.servers import SERVERS
+from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.fencing.self_fence import parse_methods
 from clussvc.linux.host.inspection import inspect_host
 from clussvc.linux.host.reading import HostReader
@@ -76,6 +77,6 @@ def _reply(needs: Needs, rules: Mapping[str, str]) -> dict[str, Any]:
     try:
         facts = inspect_host(HostReader(), needs, generation_id=bool(vm_generation_id()))
         facts = replace(facts, confinement=replace(facts.confinement, missing_rules=rules))
-        return {"host_findings": [*map(asdict, machine_report(facts, needs))]}
+        return {"host_findings": [*map(finding_row, machine_report(facts, needs))]}
     except Exception as error:  # noqa: BLE001 -- unexpected output of a tool must not prevent creating a cluster
         return {"silent": f"its configuration cannot be evaluated ({type(error).__name__}: {error})"}

@@ -6,12 +6,12 @@ import contextlib
 import secrets
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict, dataclass
-from typing import Any
+from dataclasses import dataclass
 
+from clussvc.api.results.history import FindingRow
 from clussvc.diagnostics.validate import candidates
-from clussvc.diagnostics.validate.findings import worst_first
 from clussvc.diagnostics.validate.network_paths import Networks, path_findings, paths_from
+from clussvc.diagnostics.validate.rows import finding_row, worst_first
 from clussvc.model.ids import NODES_MAX
 from clussvc.model.settings import find_profile
 from clussvc.setup.node_config import DEFAULT_PORT
@@ -28,7 +28,7 @@ class Survey:
     networks: Networks
     port: int
     profile: str
-    findings: list[dict[str, Any]]
+    findings: list[FindingRow]
 
     def node_arguments(self, name: str) -> list[str]:
         """Return a node's arguments for ``clussvc create`` and ``clussvc join``."""
@@ -84,4 +84,4 @@ def survey(
     found = worst_first(
         [*candidates.candidate_findings(facts, networks, listeners, timing), *path_findings(paths, timing.lease_ms)]
     )
-    return Survey(dict(zip(facts, hosts, strict=True)), networks, int(port), timing.setting, [*map(asdict, found)])
+    return Survey(dict(zip(facts, hosts, strict=True)), networks, int(port), timing.setting, [*map(finding_row, found)])

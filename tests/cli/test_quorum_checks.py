@@ -6,11 +6,17 @@ import pytest
 
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.handlers.cluster import ClusterHandler
+from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.roles import Caller, Role
 from clussvc.diagnostics.resilience import tolerates_node_failure
 from clussvc.global_update.updates import SetWitness
 from clussvc.model.errors import ClusterError
 from tests.cli.fake_access import FakeAccess
+
+
+def validated(access, area):
+    rows = InsightHandler(access, Caller(who="root", role=Role.ADMINISTRATOR), {}).validate()["ok"]
+    return [row for row in rows if row["area"] == area]
 
 
 def handler(access):
@@ -73,5 +79,5 @@ def test_below_level_2_the_nodes_are_queried_about_the_witness(monkeypatch):
 
     (reason,) = handler(access).any_node_may_fail()["ok"]["because"]
     assert "NODE2 cannot use the witness" in reason
-    failed = [each.text for each in quorum_checks.device_findings(access, may_write=True) if each.level == "fail"]
+    failed = [row["text"] for row in validated(access, "quorum") if row["level"] == "fail"]
     assert failed == ["NODE2 cannot use the witness: it is not mounted."]

@@ -124,7 +124,7 @@ def _share_notes(config: Config, before: Resource | None, after: Resource) -> It
     if before is not None and after.type in ("File Server", "File Share", "NFS Share", "Kernel NFS Share"):
         changed = with_resources(config, [after])
         old, new = ([*state_findings(each, [*each.resources_of(after.group)])] for each in (config, changed))
-        yield from (f"{each.text} {each.remedy}" for each in new if each not in old)
+        yield from (each.with_next_step for each in new if each not in old)
 
 
 def _module_option_notes(before: Resource | None, after: Resource) -> Iterator[str]:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
 from clussvc import codec
+from clussvc.compat.answers import lacks_topic
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
-from clussvc.diagnostics.validate.findings import FAIL, PASS, WARNING, Finding
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.object_values import secret_texts
@@ -17,10 +17,11 @@ from clussvc.groups import probing
 from clussvc.groups.adoption import Adoption, plan_adoption
 from clussvc.groups.probing import Conflict
 from clussvc.model.config import Config, Group, Resource
-from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.messages import Message, Suggestion
+from clussvc.model.problems import Problem, Subject
 from clussvc.model.reports import Report
-from clussvc.model.resources.probes import PROBE_TOPIC, TAKEOVER_GUIDE, Activity, ResourceProbe
+from clussvc.model.resources.probes import PROBE_TOPIC, Activity, ResourceProbe
 from clussvc.model.security.redaction import Redactor
 from clussvc.ports import ClusterAccess
 
@@ -44,7 +45,7 @@ def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str
     proposal = updates.Proposal(request=RequestId("probe"), proposer=access.node_id(), at_ms=at_ms, update=update)
     # Below functional level 1 a refused batch takes partial effect, so use the result even after a refusal.
     after = apply(replace(before, recent={}), proposal).config
-    found, unprobed = _probe(access, after, probing.being_started(before, after))
+    found, unprobed = probe_resources(access, after, probing.being_started(before, after))
     if blocking := [each for each in found if each.blocks]:
         shown = " ".join(each.text for each in blocking[:SHOWN_MAX])
         more = f" 'cluster validate' lists {len(blocking) - SHOWN_MAX} more." if len(blocking) > SHOWN_MAX else ""
@@ -53,7 +54,8 @@ def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str
             template = "{problem}\nTo take over running services without a restart, see: {command}"
             message = Message(template, problem=message, command=Suggestion("config adopt --dry-run"))
         return Report(code="already-active", status=_STATUS_ALREADY_RUNNING, message=message)
-    notes += [f"{each.text} {each.remedy}" for each in (*found[:SHOWN_MAX], *unprobed)]
+    notes += [f"{each.text} {each.remedy}" for each in found[:SHOWN_MAX]]
+    notes += [problem.with_next_step for problem in unprobed]
     return None
 
 
@@ -65,41 +67,20 @@ def _may_start(update: updates.Update) -> bool:
     return isinstance(update, updates.OnlineGroup | updates.OnlineResource)
 
 
-def with_probes(access: ClusterAccess, groups: Collection[GroupId], others: Sequence[Finding]) -> list[Finding]:
-    """Probe the resources of ``groups`` (of all groups if it is empty), and merge the results with ``others``."""
-    config = access.config()
-    chosen = [each for each in config.resources.values() if not groups or each.group in groups]
-    warnings: NodeWarnings = {}
-    found, unprobed = _probe(access, config, [each for each in chosen if each.instance_of is None], warnings)
-    # Do not report an unreachable node twice. Drop the PASS findings of nodes that have a blocking conflict.
-    unprobed = [each for each in unprobed if not any(one.text.startswith(f"{each.node} was not") for one in others)]
-    failed = tuple(f"{each.node} " for each in found if each.blocks)
-    return [
-        *(each for each in others if each.level != PASS or not each.text.startswith(failed)),
-        *(Finding(FAIL if each.blocks else WARNING, "groups", each.text, each.remedy) for each in (*found, *unprobed)),
-        *(Finding(WARNING, "groups", f"{', '.join(on)}: {text}", remedy) for (text, remedy), on in warnings.items()),
-        *(() if groups else _pacemaker_findings(access)),
-    ]
-
-
 def is_second_copy(access: ClusterAccess, resource: Resource) -> bool:
     """Probe all possible owners, and return whether the resource is active on this node outside the cluster."""
     config = access.config()
-    conflicts, _ = _probe(access, config, [config.resources[resource.id]] if resource.id in config.resources else [])
+    conflicts, _ = probe_resources(
+        access, config, [config.resources[resource.id]] if resource.id in config.resources else []
+    )
     return any(conflict.blocks and conflict.node == config.node_name(access.node_id()) for conflict in conflicts)
 
 
-def _pacemaker_nodes(access: ClusterAccess) -> list[str]:
+def pacemaker_nodes(access: ClusterAccess) -> list[str]:
     """Return the nodes on which Pacemaker is running, whether or not they may own anything."""
     names = [each.name for each in access.config().nodes.values()]
     answers = access.inquire({"topic": PROBE_TOPIC, "probes": [], "owners": {}}, names)
     return [name for name, answer in answers.items() if answer.get("pacemaker")]
-
-
-def _pacemaker_findings(access: ClusterAccess) -> Iterator[Finding]:
-    if names := ", ".join(_pacemaker_nodes(access)):
-        text = f"Pacemaker is running on {names}. A service that both clusters manage can run on two nodes."
-        yield Finding(WARNING, "system", text, f"Stop and disable it as described in {TAKEOVER_GUIDE}.")
 
 
 def find_adoption(access: ClusterAccess, named: Sequence[Group]) -> Adoption:
@@ -122,12 +103,12 @@ def find_adoption(access: ClusterAccess, named: Sequence[Group]) -> Adoption:
     if unreachable:
         remedy = "Every possible owner must be up."
         return Adoption(problems=[f"{name} was not probed: {reason}. {remedy}" for name, reason in unreachable.items()])
-    return replace(plan_adoption(config, groups, merged), pacemaker=_pacemaker_nodes(access))
+    return replace(plan_adoption(config, groups, merged), pacemaker=pacemaker_nodes(access))
 
 
-def _probe(
+def probe_resources(
     access: ClusterAccess, config: Config, resources: Sequence[Resource], warnings: NodeWarnings | None = None
-) -> tuple[list[Conflict], list[Conflict]]:
+) -> tuple[list[Conflict], list[Problem]]:
     """Return the conflicts that the nodes found, and a warning for each node that did not answer."""
     unreachable: dict[str, str] = {}
     limited = [each for each in resources if probing.is_limited(config, each)]
@@ -135,7 +116,9 @@ def _probe(
     found = [each for probed, answers in results for each in probing.conflicts(config, probed, answers)]
     remedy = "Make sure that the services do not run there."
     unprobed = [
-        Conflict(node=name, text=f"{name} was not probed for running services: {reason}.", remedy=remedy, blocks=False)
+        Subject("groups", "node", name).warning(
+            "not-checked", f"{name} was not probed for running services", remedy, cause=reason
+        )
         for name, reason in unreachable.items()
     ]
     return list(probing.with_alternatives(config, found)), unprobed
@@ -187,7 +170,7 @@ def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:
 
 def _no_answer_reason(answer: str) -> str:
     """Explain a missing answer. Release 0.2.0 fails with a KeyError on an unknown topic."""
-    return "it runs an older release" if f"KeyError: {PROBE_TOPIC!r}" in answer else answer
+    return "it runs an older release" if lacks_topic(answer, PROBE_TOPIC) else answer
 
 
 def _batches(probes: Sequence[ResourceProbe]) -> Iterator[list[ResourceProbe]]:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
 from clussvc.codec import to_plain
-from clussvc.diagnostics.validate.findings import FAIL, PASS, WARNING, Finding
+from clussvc.diagnostics.snapshot import Answers
 from clussvc.membership.timing_advice import ruled_out
 from clussvc.model import reports
 from clussvc.model.config import Config
@@ -17,9 +17,7 @@ from clussvc.model.reports import Report
 from clussvc.model.settings import RELEASED_PROFILES, Timing, parse_profile
 from clussvc.model.states import NodePhase
 from clussvc.model.voting.witness import Witness
-from clussvc.model.voting.witness_url import is_store_url
 from clussvc.ports import ClusterAccess
-from clussvc.quorum.witness import LEASE_SHARE, SILENT_HEARTBEATS
 
 Problems = dict[str, str | None]
 """By node name: why it cannot use the disk or witness; empty if it can; None if unknown."""
@@ -57,67 +55,19 @@ def config_with_access(access: ClusterAccess) -> Config:
     return replace(config, nodes=nodes)
 
 
-def device_findings(access: ClusterAccess, *, may_write: bool) -> Iterator[Finding]:
-    """Validate access to the quorum disk or witness. ``may_write`` allows writing a marker file to the witness."""
+def probe_device(access: ClusterAccess, *, may_write: bool) -> tuple[Problems, Answers]:
+    """Test the quorum disk or witness from every node. ``may_write`` allows a marker file and timed trial decisions."""
     config = access.config()
-    device = config.quorum_device_description
-    if not device:
-        return
+    if not config.quorum_device_description:
+        return {}, {}
     problems = _query_nodes(access, {"topic": "quorum-access"})
-    if may_write and not config.quorum.on_disk:
-        shared = witness_problems(access, config.witness, config.witness_credential)
-        problems = {node: problem or shared.get(node) or problem for node, problem in problems.items()}
-    remedy = (
-        "Make the same storage available under that name on every node, or choose another with 'cluster quorum set'."
-    )
-    if is_store_url(config.witness.path):
-        remedy = (
-            "Let every node reach the witness, replace its credential, or choose another with 'cluster quorum set'."
-        )
-    for node, problem in problems.items():
-        if problem:
-            yield Finding(FAIL, "quorum", f"{node} cannot use {device}: {problem}.", remedy)
-        elif problem is not None:
-            yield Finding(PASS, "quorum", f"{node} can use {device}.")
-    if unknown := [node for node, problem in problems.items() if problem is None]:
-        # Only the owner can open a quorum of a third-party type.
-        level = PASS if "://" in config.quorum.device and not config.quorum.device.startswith("iscsi:") else WARNING
-        remedy = "Validate again when every node is up and runs this release." if level == WARNING else ""
-        yield Finding(level, "quorum", f"Access to {device} was not checked on {', '.join(unknown)}.", remedy)
-    if may_write and not config.quorum.on_disk:
-        yield from _response_findings(access, [node for node, problem in problems.items() if problem == ""])
-
-
-def _response_findings(access: ClusterAccess, nodes: list[str]) -> Iterator[Finding]:
-    """Time trial decisions on these nodes, and compare the slowest node with what the lease leaves for a decision."""
-    config = access.config()
+    if not may_write or config.quorum.on_disk:
+        return problems, {}
+    shared = witness_problems(access, config.witness, config.witness_credential)
+    problems = {node: problem or shared.get(node) or problem for node, problem in problems.items()}
+    able = [node for node, problem in problems.items() if problem == ""]
     request = {"topic": "witness-time", **_witness_fields(config.witness, config.witness_credential)}
-    replies = access.inquire(request, nodes) if nodes else {}
-    remedy = "Choose a closer witness, or a longer lease with 'cluster config set TimingProfile=PROFILE'."
-    for node, reply in replies.items():
-        if reply.get("trouble"):
-            yield Finding(WARNING, "quorum", f"A trial decision failed on {node}: {reply['trouble']}.", remedy)
-    times_ms = {node: reply["response_ms"] for node, reply in replies.items() if "response_ms" in reply}
-    if not times_ms:
-        return
-    slowest, allowed_ms = max(times_ms, key=times_ms.__getitem__), decision_allowance_ms(config.timing)
-    text = (
-        f"The witness takes {times_ms[slowest]} ms for a decision of {slowest}, and the lease of "
-        f"{config.timing.lease_ms} ms leaves {allowed_ms} ms"
-    )
-    if times_ms[slowest] <= allowed_ms:
-        yield Finding(PASS, "quorum", f"{text}.")
-    else:
-        yield Finding(WARNING, "quorum", f"{text}, so the surviving node's groups would be interrupted.", remedy)
-
-
-def decision_allowance_ms(timing: Timing) -> int:
-    """Return how much of its lease is left when the preferred half of a tie queries the witness.
-
-    The lease counts from this node's last acknowledged heartbeat, up to one interval before the silence begins.
-    """
-    used_ms = (SILENT_HEARTBEATS + 1) * timing.heartbeat_interval_ms
-    return round(max(timing.lease_ms - used_ms, LEASE_SHARE * timing.lease_ms))
+    return problems, access.inquire(request, able) if able else {}
 
 
 def _witness_fields(witness: Witness, credential: str) -> dict[str, str]:

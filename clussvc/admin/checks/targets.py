@@ -47,15 +47,6 @@ def recheck_unready(access: ClusterAccess, config: Config, group: Group) -> Conf
     return check_targets(access, config, [group.id], unready_nodes(config, config.resources_of(group.id))).config
 
 
-def without_resolved(stored: Config, checked: Config) -> Config:
-    """Return the stored configuration without the readiness problems that the check did not confirm."""
-    nodes = {
-        key: replace(node, unready={one: why for one, why in node.unready.items() if one in checked.nodes[key].unready})
-        for key, node in stored.nodes.items()
-    }
-    return replace(stored, nodes=nodes)
-
-
 def with_answers(
     access: ClusterAccess, config: Config, groups: Collection[GroupId], answers: Mapping[str, Mapping[str, Any]]
 ) -> Checked:

@@ -39,7 +39,6 @@ from clussvc.admin.checks.constraint_changes import feasibility_notes, level_ref
 from clussvc.admin.checks.locks import deletion_refusal, deployment_refusal, lock_notes
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.probes import start_refusal
-from clussvc.admin.checks.switchovers import switchover_notes
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
 from clussvc.admin.chunking import Transfers
 from clussvc.admin.fencing import Fenced
@@ -53,6 +52,7 @@ from clussvc.admin.views.stored_output import without_printed_secrets
 from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryType, StartType
 from clussvc.api.support.signatures import argument_types
 from clussvc.codec import from_plain, to_plain
+from clussvc.diagnostics.validate.switchovers import switchover_notes
 from clussvc.global_update import updates
 from clussvc.global_update.apply.credentials.certificates import is_revoked
 from clussvc.global_update.recent_requests import recent_refusal

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import difflib
-import secrets
 import time
 from collections.abc import Iterator
 from dataclasses import replace
@@ -12,39 +11,33 @@ from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.checks import quorum_checks
-from clussvc.admin.checks.network.subnets import address_findings, dependency_remedies
-from clussvc.admin.checks.probes import find_adoption, with_probes
-from clussvc.admin.checks.switchovers import switchover_findings
-from clussvc.admin.checks.targets import check_others, recheck_unready, with_answers, without_resolved
-from clussvc.admin.claims import claim_findings
+from clussvc.admin.checks.probes import find_adoption
+from clussvc.admin.checks.targets import check_others, recheck_unready
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler, Refused, answers
 from clussvc.admin.handlers.support.evidence import EvidenceCollector, Sections
+from clussvc.admin.handlers.support.probes import probe_cluster, probe_groups, with_hosts
 from clussvc.admin.roles import Role
 from clussvc.admin.views.health import assess, assess_with_history, recent_tolerance
 from clussvc.api.requests import encoded
+from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain import present
+from clussvc.diagnostics.explain.causes import own_problems, underlying_problems
 from clussvc.diagnostics.explain.network_loss import describe_network
 from clussvc.diagnostics.history import operations, past, patterns
 from clussvc.diagnostics.observed import is_current, unreachable_nodes
-from clussvc.diagnostics.rules.link_problems import indispensable_nodes, link_obstacle
-from clussvc.diagnostics.status.report import cluster_report
+from clussvc.diagnostics.rules.link_problems import indispensable_nodes
+from clussvc.diagnostics.snapshot import NO_PROBES, Probes
+from clussvc.diagnostics.status.report import cluster_report, problem_rows
 from clussvc.diagnostics.status.suspended import suspension_sentence
-from clussvc.diagnostics.validate import findings
-from clussvc.diagnostics.validate.findings import FAIL, Finding
-from clussvc.diagnostics.validate.health_findings import describe_cluster, with_problems
-from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
-from clussvc.diagnostics.validate.host.report import host_findings
-from clussvc.diagnostics.validate.network_paths import path_findings
-from clussvc.diagnostics.validate.resource_findings import property_findings
-from clussvc.diagnostics.validate.suspension_findings import suspension_findings
-from clussvc.diagnostics.validate.timing_findings import timing_findings
-from clussvc.global_update.instances import with_replica_groups
+from clussvc.diagnostics.validate import report
+from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Listed, Message
+from clussvc.model.problems import Level, Problem
 from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.service_log.lines import format_time
@@ -98,28 +91,24 @@ class InsightHandler(Handler):
                 )
             )
         target = self._find_object(name, kind) if name else None
-        if about == "refusals":
-            parts: Sections = [("", self._refusals(target.name if target else "", at_ms or _now_ms()))]
-        elif about == "changes":
-            parts = self._changes(target, at_ms)
+        problems: list[Problem] = []
+        if at_ms or (about and (target or about != "outage")):
+            parts = self._explain_past(target, about, at_ms)
         elif target is None:
-            parts = self._cluster(at_ms)
-        elif isinstance(target, Group | Resource):
-            parts = self._explain_service(target, about, at_ms, node)
-        elif isinstance(target, Node) and not (about or at_ms) and self._is_known_to_be_up(target):
-            history = self._evidence.explain_node(target.name, 0)
-            parts = [("", self._shutdown_sentences(target)), ("History:", history)]
+            found = self._validation([])
+            results = report.validate(found)
+            parts = list(present.describe_cluster(found, results))
+            problems = [problem for problem in results if problem.level is not Level.PASS]
         else:
-            parts = [("", list(self._explain_node_or_network(target, about, at_ms)))]
-        if isinstance(target, Node) and not (about or at_ms):
-            parts = [*parts[:1], *self._links(target), *parts[1:]]
+            found = self._assess_object(target, with_readiness=bool(node))
+            parts = self._explain_present(found, target, node)
+            problems = list(own_problems(found, target))
+            problems += underlying_problems(found, problems)
         result = _explained(tag_of(type(target)).lower() if target else "cluster", parts)
+        if problems:
+            result["problems"] = problem_rows(problems)
         notes = list(self._namesakes(name, result["kind"])) if target and not kind else []
         return {**result, "notes": notes} if notes else result
-
-    def _links(self, node: Node) -> Sections:
-        obstacle = link_obstacle(self.config, self.access.view(), node.id)
-        return [("Links:", [f"At present, {obstacle[0]}.", obstacle[1]])] if obstacle else []
 
     def _namesakes(self, name: str, chosen: str) -> Iterator[str]:
         """Point out the objects of other kinds that have the same name."""
@@ -180,49 +169,55 @@ class InsightHandler(Handler):
         message = Message("There is no group, resource, node or network {name!r}; {remedy}", name=name, remedy=remedy)
         raise Refused(replace(reports.group_not_found(name), message=message))
 
-    def _explain_service(self, target: Group | Resource, about: str, at_ms: int, node: str) -> Sections:
-        config, evidence = self.config, self._evidence
-        group = target if isinstance(target, Group) else config.groups[target.group]
-        if about or at_ms:
-            each_one = config.instances_of(group.id)[:SHOWN_MAX] or [group]
-            return [part for each in each_one for part in evidence.explain_group(each, at_ms)]
-        config = recheck_unready(self.access, config, group) if is_current(self.access.view()) else config
-        found = assess_with_history(self.access, config, group)
-        general = [] if found.is_current else [each for each in found.problems if each.kind == "cluster"]
-        if suspended := suspension_sentence(config, group, found.view):
+    def _assess_object(self, target: Group | Resource | Node | Network, *, with_readiness: bool) -> Assessment:
+        config = self.config
+        if isinstance(target, Node | Network):
+            return assess(config, self.access.view())
+        group, probes = target if isinstance(target, Group) else config.groups[target.group], NO_PROBES
+        if is_current(self.access.view()):
+            config = recheck_unready(self.access, config, group)
+            if with_readiness:
+                question = {"topic": "ready", "groups": [group.instance_of or group.id]}
+                probes = Probes(ready=self.access.inquire(question))
+        return assess_with_history(self.access, config, group, probes)
+
+    def _explain_present(self, found: Assessment, target: Group | Resource | Node | Network, node: str) -> Sections:
+        if isinstance(target, Network):
+            return [("", list(describe_network(self.config, target, _now_ms())))]
+        if isinstance(target, Node):
+            history, problems = self._evidence.explain_node(target.name, 0), present.describe_node(found, target)
+            if self._is_known_to_be_up(target):
+                return [("", self._shutdown_sentences(target)), *problems, ("History:", history)]
+            return [("", [*self._evidence.describe_contact(target), *history]), *problems]
+        group = target if isinstance(target, Group) else found.config.groups[target.group]
+        general = [] if found.is_current else list(present.describe_problems(own_problems(found, target)))
+        if suspended := suspension_sentence(self.config, group, found.view):
             resumes = "It resumes when this node is a member again, unless it has run elsewhere by then."
-            return [("", [suspended, resumes, *present.describe_problems(general)])]
+            return [("", [suspended, resumes, *general])]
         if general:
-            return [("", list(present.describe_problems(general)))]
+            return [("", general)]
         if node:
-            there = self.node(node)
-            replies = self.access.inquire({"topic": "ready", "groups": [group.instance_of or group.id]})
-            checks = {
-                name: [each.text for each in findings.group_findings({name: reply}) if each.level == findings.FAIL]
-                for name, reply in replies.items()
-                if "silent" not in reply
-            }
-            return [("", list(present.describe_placement(found, group, there, checks)))]
+            return [("", list(present.describe_placement(found, group, self.node(node))))]
         if isinstance(target, Resource):
-            return [("", list(present.describe_resource(found, found.config.resources[target.id]))[: 4 * SHOWN_MAX])]
+            return [("", list(present.describe_resource(found, target))[: 4 * SHOWN_MAX])]
         return [("", list(present.describe_group_problems(found, group))[: 4 * SHOWN_MAX])]
 
-    def _explain_node_or_network(self, target: Node | Network, about: str, at_ms: int) -> Iterator[str]:
-        if isinstance(target, Node):
-            yield from [] if at_ms else self._evidence.describe_contact(target)
-            yield from self._evidence.explain_node(target.name, at_ms)
-        elif about or at_ms:
-            yield from self._last(Selection(objects=(target.name,), until_ms=at_ms))
-        else:
-            yield from describe_network(self.config, target, _now_ms())
-
-    def _cluster(self, at_ms: int) -> Sections:
-        if at_ms:
+    def _explain_past(self, target: Group | Resource | Node | Network | None, about: str, at_ms: int) -> Sections:
+        config, evidence = self.config, self._evidence
+        if about == "refusals":
+            return [("", self._refusals(target.name if target else "", at_ms or _now_ms()))]
+        if about == "changes":
+            return self._changes(target, at_ms)
+        if target is None:
             return [("Last events up to that time:", self._last(Selection(until_ms=at_ms)))]
-        ready = self.access.inquire({"topic": "ready", "groups": []})
-        checked, config = self._findings([], ready), self.config
-        config = without_resolved(config, with_answers(self.access, config, config.groups, ready).config)
-        return list(describe_cluster(assess_with_history(self.access, config), checked))
+        if isinstance(target, Network):
+            return [("", self._last(Selection(objects=(target.name,), until_ms=at_ms)))]
+        if isinstance(target, Node):
+            contact = [] if at_ms else evidence.describe_contact(target)
+            return [("", [*contact, *evidence.explain_node(target.name, at_ms)])]
+        group = target if isinstance(target, Group) else config.groups[target.group]
+        instances = config.instances_of(group.id)[:SHOWN_MAX] or [group]
+        return [part for instance in instances for part in evidence.explain_group(instance, at_ms)]
 
     def _last(self, only: Selection) -> list[str]:
         found = self._evidence.newest(only, 1)[-SHOWN_MAX:]
@@ -289,56 +284,29 @@ class InsightHandler(Handler):
 
     @answers(api.insight.validate)
     def validate(self, groups: list[str] | None = None) -> list[FindingRow]:
-        measures = not groups and self.caller.role is Role.ADMINISTRATOR
-        found = [*self._findings(groups or []), *(self._network_findings() if measures else ())]
-        if not groups:
-            up = [each.name for each in self.config.nodes.values() if each.up]
-            hosts = self.access.inquire({"topic": "host"})
-            found = findings.with_unreached(self.config, hosts, [*found, *host_findings(hosts, up)])
-        return [*map(encoded, findings.worst_first(found))]
+        return [*map(finding_row, report.validate(self._validation(groups or [], with_slow_probes=True)))]
 
-    def _network_findings(self) -> Iterator[Finding]:
-        word = secrets.token_hex(16)
-        listening = self.access.inquire({"topic": "listen", "word": word})
-        replies = self.access.inquire({"topic": "ways", "word": word, "listening": listening})
-        return path_findings(
-            [path for each in replies.values() for path in each.get("ways", ())], self.config.timing.lease_ms
-        )
-
-    def _findings(self, groups: list[str], ready: findings.Answers | None = None) -> list[Finding]:
-        wanted = [self.group(each).id for each in groups]
-        ready = ready or self.access.inquire({"topic": "ready", "groups": with_replica_groups(self.config, wanted)})
-        found = list(findings.group_findings(ready, dependency_remedies(self.config)))
-        found = with_probes(self.access, wanted, found)
-        found += property_findings(self.config, wanted)
-        found += switchover_findings(self.config, wanted)
-        found += claim_findings(self.access, wanted)
-        found += address_findings(self.config, wanted)
-        found += suspension_findings(
-            self.config, wanted, self.access.inquire({"topic": "suspension", "groups": wanted})
-        )
-        if not groups:
-            request = {"topic": "machine", "devices": self.caller.role is Role.ADMINISTRATOR}
-            machines = self.access.inquire(request)
-            found += [*findings.node_findings(self.config, machines), *timing_findings(self.config, machines)]
-            found += link_timer_findings(self.config, machines)
-            found += quorum_checks.device_findings(self.access, may_write=self.caller.role is Role.ADMINISTRATOR)
-            config = quorum_checks.config_with_access(self.access)
-            checked = with_answers(self.access, config, config.groups, ready).config
-            found += findings.configuration_findings(config, self.access.certificate_ends(), _now_ms(), checked)
-        names = [self.group(each).name for each in groups]
-        return findings.worst_first(with_problems(assess(self.config, self.access.view()), found, names))
+    def _validation(self, groups: list[str], *, with_slow_probes: bool = False) -> Assessment:
+        """Probe these groups, or the whole cluster, and assess the result."""
+        config, is_administrator = self.config, self.caller.role is Role.ADMINISTRATOR
+        if groups:
+            probes = probe_groups(self.access, config, [self.group(name).id for name in groups])
+        else:
+            probes = probe_cluster(self.access, config, with_devices=is_administrator)
+            if with_slow_probes:
+                probes = with_hosts(self.access, probes, with_paths=is_administrator)
+        return assess_with_history(self.access, self.config, probes=probes)
 
     @answers(api.insight.diagnose)
     def diagnose(self, since_ms: int = 0) -> list[FindingRow]:
         since_ms = since_ms or _now_ms() - 7 * DAY_MS
         history = self._evidence.newest(Selection(names=tuple(patterns.KNOWN_PATTERNS), since_ms=since_ms))
         lines = (line for log in self._evidence.logs(since_ms, _now_ms()).values() for line in log)
-        findings, view = list(patterns.diagnose(history, lines)), self.access.view()
+        problems, view = list(patterns.diagnose(history, lines)), self.access.view()
         if view.network_fault and not view.holds_quorum:
-            text = f"{self.config.node_name(view.node)} cannot reach other nodes: {view.network_fault}."
-            findings.insert(0, Finding(FAIL, "network", text, "Restore its address and link; 'ip address' shows them."))
-        return [*map(encoded, findings)]
+            lasting = [problem for problem in assess(self.config, view).problems if problem.code == "no-quorum"]
+            problems[:0] = (replace(problem, area="network") for problem in lasting)
+        return [*map(finding_row, problems)]
 
     @answers(api.insight.outages)
     def outages(self, since_ms: int = 0) -> list[Outages]:

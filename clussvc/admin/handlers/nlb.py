@@ -12,17 +12,20 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin.checks.network.nlb_deletion import resources_to_delete
 from clussvc.admin.handlers.base import Handler, Refused, answers, makes
+from clussvc.admin.handlers.support.probes import host_statuses
 from clussvc.admin.views.dto import admin_addresses
+from clussvc.admin.views.health import assess
 from clussvc.admin.views.nlb_rows import dip_text, host_row, parameter_rows, rule_row
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.status.nlb_health import farm_row, unknown_farm_row
-from clussvc.diagnostics.validate.nlb_findings import config_mismatches, failed_hosts, farm_findings, host_findings
+from clussvc.diagnostics.status.report import problem_rows
+from clussvc.diagnostics.validate.nlb_findings import diagnose_farm
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model import reports
@@ -245,8 +248,7 @@ class NlbHandler(Handler):
             if not is_current(self.access.view()):
                 rows.append(unknown_farm_row(self.config, farm, self.node(None).name))
                 continue
-            statuses = self._other_hosts(farm.resource, farm.properties)
-            statuses[self.node(None).name] = self._query_host(farm.resource, {"ask": "status"})[0]
+            statuses = host_statuses(self.access, farm.resource, farm.properties)
             rows.append(farm_row(self.config, farm, {node.casefold(): one for node, one in statuses.items()}))
         return rows
 
@@ -339,39 +341,11 @@ class NlbHandler(Handler):
     @answers(api.nlb.diagnose)
     def diagnose(self, name: str) -> NlbDiagnosis:
         resource = self.resource(name) if self.config.resource_named(name) else self.nlb_cluster(name)[0]
-        instance, problems = self._read(resource)
-        findings = [f"{problem}." if not problem.endswith(".") else problem for problem in problems]
-        if instance is not None:
-            findings += config_mismatches(self.config, resource, instance)
-        live, detail = self._query_host(resource, {"ask": "status"})
-        findings += host_findings(live)
-        if detail and instance is not None and instance.host(self.node(None).name) is not None:
-            findings.append(detail)
-        if instance is not None:
-            others = self._other_hosts(resource, instance)
-            for node, status in others.items():
-                findings += [f"{node}: {each}" for each in host_findings(status) if each not in findings]
-            findings += failed_hosts(self.config, resource)
-            if (farm := farm_of(self.config, resource)) is not None:
-                findings += farm_findings(farm, [node for node, status in others.items() if not status], findings)
-        return {"cluster": resource.name, "findings": findings}
-
-    def _other_hosts(self, resource: Resource, instance: NlbProperties) -> dict[str, Mapping[str, Any]]:
-        """Query the hosts on all other nodes that are up for their status, which is empty if a host gives none.
-
-        Nodes of release 0.2.0 do not know the query. They are left out, because that is no fault of their hosts.
-        """
-        here = self.node(None)
-        nodes = [
-            each.name for each in self.config.nodes.values() if each.up and each != here and instance.host(each.name)
-        ]
-        request = {"topic": "nlb", "resource": resource.id, "question": {"ask": "status"}}
-        answers = self.access.inquire(request, nodes) if nodes else {}
-        return {
-            node: answer.get("status", {})
-            for node, answer in answers.items()
-            if "KeyError: 'nlb'" not in answer.get("silent", "")
-        }
+        instance, invalid = self._read(resource)
+        config, statuses = self.config, host_statuses(self.access, resource, instance)
+        problems = diagnose_farm(assess(config, self.access.view()), config, resource, invalid, statuses)
+        findings = [problem.with_next_step for problem in problems]
+        return {"cluster": resource.name, "findings": findings, "problems": problem_rows(problems)}
 
     @answers(api.nlb.host_list)
     def host_list(self) -> list[str]:

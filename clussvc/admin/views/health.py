@@ -7,6 +7,7 @@ import time
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.recorded import RecordedHistory
 from clussvc.diagnostics.resilience import Resilience, ResilienceCache
+from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.databases import database_nodes
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.model.config import Config, Group
@@ -21,11 +22,13 @@ def assess(config: Config, view: LiveView) -> Assessment:
     return Assessment(config, view, time.time_ns() // 1_000_000)
 
 
-def assess_with_history(access: ClusterAccess, config: Config, group: Group | None = None) -> Assessment:
+def assess_with_history(
+    access: ClusterAccess, config: Config, group: Group | None = None, probes: Probes = NO_PROBES
+) -> Assessment:
     """Assess the cluster now, with replicas' figures and the history of the first problems or of one group."""
     history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only), group)
     figures = access.figures(nodes) if (nodes := database_nodes(config, group)) else {}
-    return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures)
+    return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures, probes)
 
 
 def recent_tolerance(config: Config, found: Assessment) -> Resilience:

@@ -7,14 +7,28 @@ from clussvc.api.results.cluster import Simulation
 from clussvc.api.results.objects import NodeReply, Value
 from clussvc.diagnostics.history.availability import GroupAvailability
 from clussvc.diagnostics.history.timeline import TimelineRow
-from clussvc.diagnostics.validate.findings import Finding
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
+from clussvc.model.problems import Problem
 from clussvc.model.suggestions import Action
 
 AdoptionPlan = Encoded[Adoption]
-FindingRow = Encoded[Finding]
 Outages = Encoded[TimelineRow]
+
+
+class FindingRow(TypedDict):
+    """A problem, or a check that has passed. Releases up to 0.3.0 send only the first four keys."""
+
+    level: str
+    area: str
+    text: str
+    remedy: str
+    code: str
+    kind: str
+    object: str
+    group: str
+    node: str
+    cause: str
 
 
 class ChangedValue(TypedDict):
@@ -81,6 +95,7 @@ class Explained(TypedDict):
     parts: list[tuple[str, list[str]]]
     notes: NotRequired[list[str]]
     actions: NotRequired[dict[str, Encoded[Action]]]
+    problems: NotRequired[list[Encoded[Problem]]]
 
 
 class ShutdownCheck(TypedDict):

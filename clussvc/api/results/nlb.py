@@ -3,7 +3,7 @@
 from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Plain
-from clussvc.api.results.objects import FromNode
+from clussvc.api.results.objects import FromNode, ProblemRow
 
 
 class _Host(TypedDict):
@@ -143,6 +143,7 @@ class NlbDecision(TypedDict):
 class NlbDiagnosis(TypedDict):
     cluster: str
     findings: list[str]
+    problems: NotRequired[list[ProblemRow]]
 
 
 class FarmHostRule(TypedDict):

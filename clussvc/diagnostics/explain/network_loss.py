@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from clussvc.diagnostics.resilience import loss_of_network, problems_after
+from clussvc.diagnostics.rules.node_problems import interface_problems
 from clussvc.groups.impact.losses import listed
 from clussvc.groups.reporting.what_if import simulate
-from clussvc.membership.connectivity import failure_reason, interface_states, reported_interface
+from clussvc.membership.connectivity import interface_states, reported_interface
 from clussvc.model.config import Config, Network, Node
 from clussvc.model.states import InterfaceState
 
@@ -18,10 +19,10 @@ def describe_network(config: Config, network: Network, now_ms: int) -> Iterator[
     """Describe the network's faults and, unless it has failed completely, what that would do."""
     states = {key: state for key, state in interface_states(config, network).items() if config.nodes[key].up}
     failed = [key for key, state in states.items() if state is InterfaceState.FAILED]
-    apart = [config.node_name(key) for key, state in states.items() if state is InterfaceState.UNREACHABLE]
+    apart = InterfaceState.UNREACHABLE in states.values()
     left = states.keys() - failed
     is_split = all(left - {key} <= set(reported_interface(config.nodes[key], network.position).silent) for key in left)
-    faults = [f"It does not work on {config.node_name(key)}: {failure_reason(config, network, key)}." for key in failed]
+    faults = [problem.sentence for problem in interface_problems(config, network)]
     if states and (not left or (apart and is_split)):
         yield f"{network.name} has failed: no node reaches another one on it."
         yield from faults
@@ -30,7 +31,6 @@ def describe_network(config: Config, network: Network, now_ms: int) -> Iterator[
     if failed or apart:
         yield f"{network.name} has partly failed."
         yield from faults
-        yield from [f"These nodes do not all reach each other on it: {listed(apart)}."] if apart else []
         yield from (_CHECK, "If it failed completely:")
     yield from _describe_loss(config, network, now_ms)
 

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.explain.causes import own_problems, underlying_problems
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.resilience import problems_after, second_failure_problems
+from clussvc.diagnostics.rules.link_problems import link_obstacle
 from clussvc.diagnostics.rules.replication import stale_replicas
+from clussvc.diagnostics.snapshot import listed_name
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.losses import listed
@@ -22,7 +25,7 @@ from clussvc.groups.planning.sites import site_obstacle
 from clussvc.groups.readiness import unresolved_failures
 from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project
 from clussvc.model.config import Config, Group, Node, Resource, failback_window_open
-from clussvc.model.problems import Problem
+from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
@@ -41,16 +44,35 @@ def describe_problems(problems: Iterable[Problem]) -> Iterator[str]:
         yield f"  {each.next_step}"
 
 
+def describe_cluster(found: Assessment, results: Sequence[Problem]) -> Iterator[tuple[str, list[str]]]:
+    """Answer whether all is well: the headline, what is wrong now, and the weaknesses among validation's results."""
+    sound = found.is_current and found.health is not Health.FAILED
+    yield "", [found.headline, *(check.sentence for check in results if sound and check.code == "failure-tolerated")]
+    yield "Problems:", [problem.with_next_step for problem in found.problems[:50]]
+    weaknesses = [problem for problem in results if problem.health is Health.OK and problem.level is not Level.PASS]
+    yield "Found by validation:", [problem.with_next_step for problem in weaknesses]
+
+
+def describe_node(found: Assessment, node: Node) -> Iterator[tuple[str, list[str]]]:
+    """Describe the present problems of a node, and its links."""
+    lines = []
+    for problem in own_problems(found, node):
+        if problem.kind != "link":
+            refers_here = problem.next_action is not None and problem.next_action.command == "explain"
+            lines.append(problem.sentence if refers_here else problem.with_next_step)
+    if lines:
+        yield "Problems:", lines
+    if obstacle := link_obstacle(found.config, found.view, node.id):
+        yield "Links:", [f"At present, {obstacle[0]}.", obstacle[1]]
+
+
 def describe_resource(found: Assessment, resource: Resource) -> Iterator[str]:
-    """Describe a resource's state and its problems. Those of its group explain one that has none and is not online."""
+    """Describe a resource's state and its problems."""
     config = found.config
-    group, members = config.groups[resource.group], resource_instances(config, resource) or [resource]
-    for each in (config.resources[member.id] for member in members):
-        yield _describe_state(found, each)
-    names, problems = {each.name for each in (resource, *members)}, found.problems_of(group)
-    own = [each for each in problems if each.kind == "resource" and each.object in names]
-    down = any(each.persistent_state and each.state is not ResourceState.ONLINE for each in members)
-    yield from describe_problems(own or (problems if down else ()))
+    for member in resource_instances(config, resource) or [config.resources[resource.id]]:
+        yield _describe_state(found, member)
+    problems = own_problems(found, resource)
+    yield from describe_problems([*problems, *underlying_problems(found, problems)])
 
 
 def _describe_stop(found: Assessment, name: str, resources: Sequence[Resource]) -> str:
@@ -83,6 +105,7 @@ def describe_group_problems(found: Assessment, group: Group) -> Iterator[str]:
     if any(each.code in _LACKS_REPLICAS for each in found.problems_of(group)):
         further = dict.fromkeys(step for _, step in stale_replicas(found.snapshot, group).values())
         yield from (f"  {step}" for step in further if step not in steps)
+    yield from describe_problems(underlying_problems(found, found.problems_of(group)))
     for each in config.instances_of(group.id) if found.is_wanted(group) and config.instances_of(group.id) else [group]:
         if not found.is_wanted(each) and (resources := list(config.resources_of(each.id))):
             yield f"{_describe_stop(found, each.name, resources)} To start it: {command('group', 'start', each.name)}"
@@ -140,14 +163,14 @@ def _failback_wait(config: Config, group: Group, resources: list[Resource], now_
     return "it fails back only after that node has been up for long enough (FailbackDelay)"
 
 
-def describe_placement(
-    found: Assessment, group: Group, node: Node, checks: Mapping[str, Sequence[str]]
-) -> Iterator[str]:
-    """Explain why the group is not on that node. ``checks`` has the problems of each node that was checked just now."""
+def describe_placement(found: Assessment, group: Group, node: Node) -> Iterator[str]:
+    """Explain why the group is not on that node. The snapshot has the group's readiness checks on all nodes."""
     explained = explain_group(found.config, group.id, now_ms=found.snapshot.now_ms)
-    problems = checks.get(node.name, ())
+    unready = (problem for problem in (*found.problems, *found.latent) if problem.code == "node-not-ready")
+    name, answers = listed_name(found.config, group), found.snapshot.probes.ready
+    problems = [problem.sentence for problem in unready if (problem.group, problem.node) == (name, node.name)]
     yield from problems
-    if problems and (passed := [name for name, own in checks.items() if not own]):
+    if problems and (passed := [other for other, answer in answers.items() if answer.get("problems") == {}]):
         yield f"Compare it with {' or '.join(passed[:3])}, where the checks pass."
     failures = [each for each in found.problems_of(group) if each.node == node.name and each.operation]
     yield from describe_problems(failures)

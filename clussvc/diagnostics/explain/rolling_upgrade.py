@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from clussvc.diagnostics.explain.present import describe_shutdown
-from clussvc.diagnostics.validate.findings import Answers
+from clussvc.diagnostics.snapshot import Answers
 from clussvc.groups.planning.drain import drain
 from clussvc.membership.fence_levels import order_questions
 from clussvc.model.config import Config

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks, farm_outages
+from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks
 from clussvc.model.config import Config, Group
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.states import ResourceState
@@ -87,21 +87,13 @@ def availability(
     assumed = [] if isolated_ms is None else _merged([(isolated_ms, known[1])])
     for group in groups:
         parts = [_times(config, each, segments) for each in config.instances_of(group.id) or [group]]
-        unserved = list(_unserved(config, group, segments))
+        unserved = [(segment.index.farm_outages(config, group), segment.ended_ms) for segment in segments]
         for each in parts:
             each.unplanned += assumed
             for outages, end_ms in unserved:
                 _add(each, outages, end_ms)
         found.append(_figures(group, parts, period, assumed))
     return found
-
-
-def _unserved(config: Config, group: Group, segments: Iterable[_Segment]) -> Iterator[tuple[list[Outage], int]]:
-    """Yield the outages of a farm as a whole, with the end of their segment."""
-    if instances := config.instances_of(group.id):
-        names = [one.name for each in (group, *instances) for one in config.resources_of(each.id)]
-        for each in segments:
-            yield farm_outages(each.index.events_of("resource", each.index.names("resource", names))), each.ended_ms
 
 
 def _segments(entries: Sequence[HistoryEntry], known: Span) -> Iterator[_Segment]:

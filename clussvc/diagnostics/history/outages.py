@@ -29,7 +29,7 @@ from clussvc.compat.events import (
 )
 from clussvc.diagnostics.history.losses import LOSSES, Onset, find_onsets
 from clussvc.groups.networks import client_network_of
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config, Group, Resource
 from clussvc.model.outages.network import CUT_OFF, RECONNECTED
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry, Record
@@ -51,7 +51,7 @@ _DELETION_MS: Final = 60_000
 _NETWORK: Final = ""
 """What an outage is missing, beside resources, while clients cannot reach the group. No resource has this name."""
 FARM_HEALTH: Final = "nlb.health"
-_FARM_FAILED: Final = "the health of the farm is failed"
+FARM_FAILED: Final = "the health of the farm is failed"
 
 
 @dataclass(slots=True)
@@ -81,10 +81,15 @@ class Outage:
         return sorted(self.missing - {_NETWORK})
 
     @property
-    def summary(self) -> str:
-        """The cause as a sentence. A readmission is only the end of an outage, so its report is preferred."""
+    def origin(self) -> Record:
+        """The event that names the cause. A readmission is only the end of an outage, so its report is preferred."""
         late = self.onset.reports and (self.cause.name == "node.up" or self.onset.reports[-1].record.kind == "cluster")
-        return self.onset.reports[0].record.message if late else self.cause.message
+        return self.onset.reports[0].record if late else self.cause
+
+    @property
+    def summary(self) -> str:
+        """The cause as a sentence."""
+        return self.origin.message
 
     @property
     def began_ms(self) -> int:
@@ -373,6 +378,12 @@ class EventIndex:
         own += [*self.events_of("node", {each.record.node for each in own}), *self.events_of("cluster", [""])]
         return GroupHistory(names, members, sorted(own, key=lambda each: each.cursor), self.onsets, addresses)
 
+    def farm_outages(self, config: Config, group: Group) -> list[Outage]:
+        """Return the periods in which no instance of a parallel group accepted clients, if it is a farm."""
+        instances = config.instances_of(group.id)
+        names = [resource.name for part in (group, *instances) for resource in config.resources_of(part.id)]
+        return farm_outages(self.events_of("resource", self.names("resource", names))) if instances else []
+
 
 def farm_outages(entries: Iterable[HistoryEntry]) -> list[Outage]:
     """Return the periods in which no host of a farm accepted clients, from the events of its resource and instances.
@@ -382,7 +393,7 @@ def farm_outages(entries: Iterable[HistoryEntry]) -> list[Outage]:
     outages: list[Outage] = []
     for entry in sorted(entries, key=lambda each: each.cursor):
         record, is_open = entry.record, bool(outages and outages[-1].missing)
-        if (record.name, record.because) == (FARM_HEALTH, _FARM_FAILED):
+        if (record.name, record.because) == (FARM_HEALTH, FARM_FAILED):
             if not is_open:
                 outages.append(Outage([entry], {_NETWORK}, Onset(planned=bool(record.author.who))))
         elif is_open and record.name in (FARM_HEALTH, "resource.online"):

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from itertools import pairwise
 from typing import Final
 
 from clussvc.compat.events import is_failover_for, is_forced_failure, is_requested_stop, is_unclean_stop
-from clussvc.diagnostics.validate.findings import FAIL, WARNING, Finding
+from clussvc.diagnostics.history.outages import FARM_FAILED, FARM_HEALTH
 from clussvc.membership.links.description import RECOVERED
+from clussvc.model.outages.network import CUT_OFF
 from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
+from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import LogLine, format_time
@@ -44,9 +47,34 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     "quorum.disk-rewritten": (1, "found the quorum disk replaced", "Exclude it from restores and file copies."),
     "log.overruled": (1, "had to discard acknowledged changes", "Check the configuration, and repeat what is missing."),
     "timing.reverting": (1, "lost its lease after a change of the timing profile", "See 'cluster validate-timing'."),
+    FARM_HEALTH: (1, "accepted no clients", "'nlb health' shows the state of each host."),
     "hook.failed": (1, "could not send event notifications", "Correct the cluster property named in the message."),
 }
 """By event name: the minimum number of occurrences, the symptom, and the remedy."""
+PROBLEM_CODES: Final = {
+    **dict.fromkeys(("node.down", "node.up", NODE_OUTAGE), "node-down"),
+    **dict.fromkeys(("node.stopping", "node.stopped"), "node-stopped"),
+    **dict.fromkeys(("network.contact-lost", CUT_OFF), "interface-failed"),
+    **dict.fromkeys(("witness.lost", "quorum.disk-lost"), "quorum-device-unusable"),
+    CLUSTER_OUTAGE: "cluster-outage",
+    FARM_HEALTH: "nlb-serves-nobody",
+    "node.releasing": "lease-lost",
+    "node.stalled": "lease-too-short",
+    "node.trouble": "node-unhealthy",
+    "node.fencing-failed": "fencing-failed",
+    "group.moving": "group-moving",
+    "group.failover_wanted": "failover-repeated",
+    "resource.failed": "resource-failed",
+    "monitor.died": "monitor-died",
+    "fence.self": "self-fenced",
+    "service.dies": "service-aborted",
+    "database.retry": "disk-full",
+    "quorum.disk-rewritten": "quorum-disk-replaced",
+    "log.overruled": "changes-discarded",
+    "timing.reverting": "timing-reverted",
+    "hook.failed": "notification-failed",
+}
+"""The code of the problem that each event records. It is the code that status uses while the problem lasts."""
 
 
 def _unintended(history: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
@@ -59,6 +87,8 @@ def _unintended(history: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
         if record.name == "group.failover_wanted":
             near = (each.record for each in forced if abs(each.at_ms - entry.at_ms) < TOGETHER_MS)
             intended = is_forced_failure(record) or any(is_failover_for(record, each.object) for each in near)
+        elif record.name == FARM_HEALTH:
+            intended = record.because != FARM_FAILED or bool(record.author.who)
         elif record.name == NODE_OUTAGE:
             intended = not is_unclean_stop(record)
         else:
@@ -70,13 +100,14 @@ def _unintended(history: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
             yield entry
 
 
-def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Iterator[Finding]:
+def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Iterator[Problem]:
     """Search the event history and the nodes' service log ``lines`` for known patterns."""
     occurrences: defaultdict[tuple[str, str], list[tuple[int, str, str]]] = defaultdict(list)
+    kinds = {}
     for entry in _unintended(history):
-        occurrences[entry.record.name, entry.record.object].append(
-            (entry.at_ms, entry.record.node, entry.record.message)
-        )
+        record = entry.record
+        occurrences[record.name, record.object].append((entry.at_ms, record.node, record.message))
+        kinds[record.name] = record.kind
     for line in (each for each in lines if "cursor" not in each.fields and not is_requested_stop(each.message)):
         occurrences[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
     for (name, subject), events in occurrences.items():
@@ -92,13 +123,15 @@ def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Itera
             )
         if 0 < threshold <= len(times):
             often = "once, at" if len(times) == 1 else f"{len(times)} times, last at"
-            level = FAIL if name == CLUSTER_OUTAGE else WARNING
-            yield Finding(level, "history", f"{subject} {symptom} ({often} {format_time(last_ms)}): {words}", remedy)
+            level = Level.FAIL if name == CLUSTER_OUTAGE else Level.WARNING
+            summary = f"{subject} {symptom} ({often} {format_time(last_ms)})"
+            about = Subject("history", kinds.get(name, "node"), subject, node=node)
+            problem = about.result(level, PROBLEM_CODES[name], summary, remedy, cause=words)
+            yield replace(problem, since_ms=min(times)[0], count=len(times))
     lost = sorted(each for (name, _), times in occurrences.items() if name == "node.releasing" for each in times)
     together = [(a, b) for a, b in pairwise(lost) if b[0] - a[0] < TOGETHER_MS and a[1] != b[1]]
     for one, other in together[-1:]:
         *first, last = sorted({each[1] for each in lost if abs(each[0] - one[0]) < TOGETHER_MS} | {other[1]})
         text = f"{', '.join(first)} and {last} lost their leases at the same moment ({format_time(one[0])})."
-        yield Finding(
-            FAIL, "history", text, "Either too few nodes were left, or they share a switch, a host or a backup job."
-        )
+        remedy = "Either too few nodes were left, or they share a switch, a host or a backup job."
+        yield Subject("history", "node", ", ".join([*first, last])).failure("leases-lost-together", text, remedy)

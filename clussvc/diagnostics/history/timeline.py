@@ -8,6 +8,7 @@ from typing import Final
 
 from clussvc.diagnostics.history.losses import LOSSES
 from clussvc.diagnostics.history.outages import EventIndex, Outage, client_networks
+from clussvc.diagnostics.history.patterns import PROBLEM_CODES
 from clussvc.model.config import Config
 from clussvc.model.records import HistoryEntry
 
@@ -26,6 +27,10 @@ class Downtime:
     """How much later it may have begun."""
     at_least: bool = False
     """Whether it may have begun earlier."""
+    code: str = ""
+    """The code of the problem that began it, as status reported it then."""
+    object: str = ""
+    """The object of that problem."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +61,7 @@ def _all(config: Config, entries: Sequence[HistoryEntry]) -> Iterator[tuple[str,
         outages = index.history(
             group.name, [each.name for each in resources], client_networks(config, resources)
         ).outages
+        outages += index.farm_outages(config, group)
         yield "group", group.name, [_downtime(each, each.ended_ms) for each in outages]
 
 
@@ -80,4 +86,6 @@ def _of_node(index: EventIndex, name: str) -> Iterator[Downtime]:
 
 def _downtime(outage: Outage, ended_ms: int | None) -> Downtime:
     doubt_ms, at_least = outage.uncertainty_ms(outage.steps[-1].at_ms), outage.onset.is_lower_bound
-    return Downtime(outage.began_ms, ended_ms, outage.planned, outage.summary, doubt_ms, at_least)
+    origin = outage.origin
+    code = PROBLEM_CODES.get(origin.name, "group-stopped")
+    return Downtime(outage.began_ms, ended_ms, outage.planned, origin.message, doubt_ms, at_least, code, origin.object)

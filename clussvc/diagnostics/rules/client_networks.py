@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.networks import network_of
 from clussvc.membership.connectivity import interface_states, no_problems_reported
@@ -19,7 +18,7 @@ def client_network_problems(snapshot: Snapshot) -> Iterator[Problem]:
     If the fault cannot be located, the group is only degraded, because it may be the other node that is cut off.
     """
     config = snapshot.config
-    if not is_current(snapshot.view) or no_problems_reported(config):
+    if no_problems_reported(config):
         return
     states = {network.id: interface_states(config, network) for network in config.all_networks}
     online = (each for each in config.resources.values() if each.state is ResourceState.ONLINE)

@@ -9,8 +9,7 @@ from clussvc.constraints.availability import Availability, availability, may_be_
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
-from clussvc.diagnostics.observed import is_current
-from clussvc.diagnostics.snapshot import Snapshot
+from clussvc.diagnostics.snapshot import Snapshot, listed_name
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
@@ -31,7 +30,7 @@ def waiting_problem(snapshot: Snapshot, group: Group) -> Problem | None:
         Problem,
         kind="group",
         object=group.name,
-        group=config.groups[group.instance_of or group.id].name,
+        group=listed_name(config, group),
         node="" if group.owned is None else config.node_name(group.owned),
         cause=wait.because,
         since_ms=group.wait_since_ms,
@@ -61,8 +60,6 @@ def _step_to_start(config: Config, group: Group) -> str:
 def constraint_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report constraints that running groups break, and those that an offline group could never meet."""
     config = snapshot.config
-    if not is_current(snapshot.view):
-        return
     usage, empty = Usage(config), Usage(config)
     sharing: dict[tuple[NodeId, str], list[Group]] = {}
     for group in config.groups.values():
@@ -87,7 +84,7 @@ def constraint_problems(snapshot: Snapshot) -> Iterator[Problem]:
 def ineffective_constraints(snapshot: Snapshot) -> Iterator[Problem]:
     """Report constraints that have no effect: a use that no node limits, and a check that is not running."""
     config = snapshot.config
-    for group in config.groups.values() if is_current(snapshot.view) else ():
+    for group in config.groups.values():
         if group.instance_of is not None or not (group.uses or group.soft_local_dependencies):
             continue
         if reason := unlimited_uses(config, group):
@@ -138,7 +135,7 @@ def _degraded(config: Config, group: Group, code: str, summary: str, cause: str,
         health=Health.DEGRADED,
         kind="group",
         object=group.name,
-        group=config.groups[group.instance_of or group.id].name,
+        group=listed_name(config, group),
         node="" if group.owned is None else config.node_name(group.owned),
         summary=summary,
         cause=cause,

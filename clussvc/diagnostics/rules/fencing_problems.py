@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from clussvc.diagnostics.observed import is_current, unreachable_nodes
+from clussvc.diagnostics.observed import unreachable_nodes
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.fence_levels import device_defect, fence_levels
 from clussvc.membership.fencing import patience_ms
@@ -17,7 +17,7 @@ from clussvc.model.suggestions import advice
 def fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report them for each node. ``node_problems`` reports the failed fence of a node that is still up."""
     config, view = snapshot.config, snapshot.view
-    if not config.fence_devices or not is_current(view):
+    if not config.fence_devices:
         return
     awaited = unreachable_nodes(config, view) if config.fencing_required and not view.tie else set()
     for node in config.nodes.values():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms
@@ -10,7 +11,7 @@ from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
 from clussvc.diagnostics.rules.patching import patch_advice
 from clussvc.diagnostics.rules.replication import stale_replicas
-from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
+from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, about_resource, listed_name
 from clussvc.diagnostics.status.suspended import describe_suspension
 from clussvc.global_update.instances import replicas_of
 from clussvc.groups.planning.drain import waits_for_resume
@@ -18,11 +19,11 @@ from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
-from clussvc.model.config import Config, Group, Resource
+from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.operations import Lock, find_holder
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.resources.conditions import CONDITION_CODES, DURABILITY, code_in
 from clussvc.model.resources.failures import (
     CRASH_LOOP,
@@ -39,7 +40,8 @@ from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, REL
 from clussvc.nlb.config.properties import TYPE_NAME as NLB
 from clussvc.nlb.host_warnings import is_host_warning
 from clussvc.resources import check_policy
-from clussvc.resources.alternatives import is_idle, permits_group, without_spares
+from clussvc.resources.alternatives import is_idle, is_subnet_missing, permits_group, without_spares
+from clussvc.resources.checkpoints import unsaved_warnings
 from clussvc.resources.dependency import is_blocked_by
 from clussvc.resources.known_types import find_type
 
@@ -56,16 +58,9 @@ def is_serving(resources: Sequence[Resource]) -> bool:
     return bool(wanted) and all(each.state is ResourceState.ONLINE for each in wanted)
 
 
-def listed_name(config: Config, group: Group) -> str:
-    """Return the name under which a group is listed: for an instance, that of its parallel group."""
-    return group.name if group.instance_of is None else config.groups[group.instance_of].name
-
-
 def availability_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report recent failures, and why each group that should be online is not."""
     config = snapshot.config
-    if not is_current(snapshot.view):
-        return
     suspects = (
         each.group
         for each in config.resources.values()
@@ -321,8 +316,6 @@ def _degraded(config: Config, resource: Resource, node: str) -> partial[Problem]
 def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the warnings of running resources, rejected reloads, and resources in maintenance mode."""
     config = snapshot.config
-    if not is_current(snapshot.view):
-        return
     for resource in config.resources.values():
         if not (resource.warnings or resource.reload_failure or resource.maintenance):
             continue
@@ -336,10 +329,16 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
             codes = (code_in(key) for key, raised in resource.warnings.items() if raised == text)
             code = next((code for code in codes if code in _WARNING_CODES), "resource-warning")
             affected = listed_name(config, _serving_group(config, resource) if code == DURABILITY else group)
-            yield problem(code=code, group=affected, summary=summary, cause=text.rstrip("."), next_step=step)
+            level = Level.FAIL if text in unsaved_warnings(resource).values() else Level.WARNING
+            cause = text.rstrip(".")
+            yield problem(
+                code=code, level=level, area="groups", group=affected, summary=summary, cause=cause, next_step=step
+            )
         if (failure := resource.reload_failure) is not None:
             yield problem(
                 code="reload-failed",
+                level=Level.FAIL,
+                area="groups",
                 node=failure.node,
                 operation="reload",
                 summary=f"{name} could not reload {', '.join(failure.last_good)} and keeps the previous values",
@@ -364,18 +363,13 @@ def _serving_group(config: Config, resource: Resource) -> Group:
 def restart_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the running resources whose changed properties are not in effect yet."""
     config = snapshot.config
-    for resource in config.resources.values() if is_current(snapshot.view) else ():
+    for resource in config.resources.values():
         if resource.pinned:
             yield from _revision_problems(config, resource)
         if resource.warnings and resource.restart_pending:
-            group = config.groups[resource.group]
-            yield Problem(
+            owner = config.node_name(config.groups[resource.group].owned)
+            yield _degraded(config, resource, owner)(
                 code=RESTART_PENDING,
-                health=Health.DEGRADED,
-                kind="resource",
-                object=resource.name,
-                group=listed_name(config, group),
-                node=config.node_name(group.owned),
                 summary=f"{resource.name} has a restart pending",
                 cause=resource.restart_pending + _pending_address(snapshot, resource),
                 next_step=_restart_step(config, resource),
@@ -387,13 +381,8 @@ def _revision_problems(config: Config, resource: Resource) -> Iterator[Problem]:
     group = config.groups[resource.group]
     name = listed_name(config, group)
     if resource.persistent_state and find_holder(config.operations, [Lock("group", name)]) is None:
-        yield Problem(
+        yield _degraded(config, resource, config.node_name(group.owned))(
             code="other-revision",
-            health=Health.DEGRADED,
-            kind="resource",
-            object=resource.name,
-            group=name,
-            node=config.node_name(group.owned),
             summary=f"{resource.name} runs another revision than the configured one",
             cause=f"a deployment has left it with other values of {', '.join(resource.pinned)}",
             next_step=advice("Deploy a release that works, or use the configured one:", "group restart", group=name),
@@ -419,40 +408,65 @@ def _pending_address(snapshot: Snapshot, resource: Resource) -> str:
 
 
 def second_copy_problems(snapshot: Snapshot) -> Iterator[Problem]:
-    """Report the resources that are also active on another node, outside the cluster."""
+    """Report the resources that are also active outside the cluster. One that a probe confirms fails validation."""
     config = snapshot.config
-    for node in (node for node in config.nodes.values() if node.up and is_current(snapshot.view)):
+    problems = {}
+    for node in config.nodes.values() if is_current(snapshot.view) else ():
         for key, evidence in node.second_copies.items():
             resource = config.resources.get(key)
-            if resource is None or config.groups[resource.group].owned == node.id:
-                continue
-            problem = _degraded(config, resource, node.name)
-            yield problem(
-                code="second-copy",
-                summary=f"{resource.name} also runs on {node.name}, outside the cluster",
-                cause=evidence.rstrip("."),
-                next_step=f"Stop it on {node.name}, find out what started it, and check its data.",
-            )
+            if node.up and resource is not None and config.groups[resource.group].owned != node.id:
+                problems[resource.name, node.name] = _degraded(config, resource, node.name)(
+                    code="second-copy",
+                    summary=f"{resource.name} also runs on {node.name}, outside the cluster",
+                    cause=evidence.rstrip("."),
+                    next_step=f"Stop it on {node.name}, find out what started it, and check its data.",
+                )
+    for conflict in snapshot.probes.conflicts:
+        if conflict.blocks and (resource := config.resource_named(conflict.resource)):
+            subject = about_resource(config, resource, "groups", conflict.node)
+            probed = subject.failure("second-copy", conflict.summary, conflict.remedy, cause=conflict.cause)
+            stored = problems.get((resource.name, conflict.node), probed)
+            problems[resource.name, conflict.node] = replace(probed, health=stored.health)
+    yield from problems.values()
 
 
 def readiness_problems(snapshot: Snapshot) -> Iterator[Problem]:
-    """Report the nodes that could not take over a resource that should be online."""
+    """Report the nodes that could not take over a resource that should be online, or that a probe finds not ready."""
     config = snapshot.config
-    if not is_current(snapshot.view):
-        return
-    for node in (each for each in config.nodes.values() if each.up):
-        for key, reason in node.unready.items():
-            resource = config.resources.get(key)
-            if resource is None or not resource.persistent_state:
-                continue
-            group = config.groups[resource.group]
-            failed_there = any(each.node == node.id and not each.recovered for each in resource.failures)
-            if group.owned == node.id or failed_there:
-                continue
-            problem = _degraded(config, resource, node.name)
-            yield problem(
-                code="node-not-ready",
-                summary=f"{node.name} is not ready for {resource.name}",
-                cause=naming_node(reason, node.name).rstrip("."),
-                next_step=advice(f"Fix that on {node.name}, then check with:", "validate", group=group.name),
-            )
+    for node in config.nodes.values():
+        stored = [config.resources[key] for key in node.unready if key in config.resources]
+        needed = [resource for resource in stored if _is_standby(snapshot, node, resource)]
+        answer = snapshot.probes.ready.get(node.name, {}).get("problems")
+        if answer is None:
+            yield from (_not_ready(snapshot, node, resource, [node.unready[resource.id]]) for resource in needed)
+            continue
+        for name, reasons in answer.items():
+            if original := config.resource_named(name):
+                instances = [resource for resource in needed if resource.instance_of == original.id]
+                yield from (_not_ready(snapshot, node, resource, reasons) for resource in instances or [original])
+
+
+def _is_standby(snapshot: Snapshot, node: Node, resource: Resource) -> bool:
+    """Return whether a resource that should be online may need the node, and has not failed there already."""
+    has_failed = any(failure.node == node.id and not failure.recovered for failure in resource.failures)
+    is_owner = snapshot.config.groups[resource.group].owned == node.id
+    return is_current(snapshot.view) and node.up and resource.persistent_state and not (is_owner or has_failed)
+
+
+def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequence[str]) -> Problem:
+    config = snapshot.config
+    name = config.resources[resource.instance_of or resource.id].name
+    removal = command("resource", "remove-owner", name, node.name)
+    intro = f"Fix that on {node.name}, or remove it from the possible owners with '{removal}'. Then check with:"
+    step = advice(intro, "validate", group=listed_name(config, config.groups[resource.group]))
+    if any(map(is_subnet_missing, reasons)):
+        step = snapshot.probes.subnet_remedies.get(name, step)
+    return _degraded(config, resource, node.name)(
+        code="node-not-ready",
+        health=Health.DEGRADED if _is_standby(snapshot, node, resource) else Health.OK,
+        level=Level.FAIL,
+        area="groups",
+        summary=f"{resource.name} cannot run on {node.name}",
+        cause=naming_node("; ".join(reasons), node.name).rstrip("."),
+        next_step=step,
+    )

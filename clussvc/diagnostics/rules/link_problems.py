@@ -11,7 +11,7 @@ from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.links.description import Cut, Traffic, describe_clone, describe_cuts, find_cuts, node_names
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.states import NodePhase
 from clussvc.model.view import Channel, LiveView
 
@@ -38,6 +38,7 @@ def link_problems(snapshot: Snapshot) -> Iterator[Problem]:
         yield Problem(
             code="link-failed",
             health=Health.DEGRADED,
+            level=Level.FAIL,
             kind="link",
             object=" - ".join(nodes[node].name for node in cut.suspects),
             node=nodes[cut.node].name if cut.peers[1:] else "",

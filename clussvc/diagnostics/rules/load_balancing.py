@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Final
 
-from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
-from clussvc.nlb.farm_state import Farm, FarmProblem, farms
+from clussvc.nlb.farm_state import Farm, farms
 
 _REPORTED_AS_GROUP_PROBLEMS: Final = ("nlb-host-failed", "nlb-host-pending", "nlb-host-down")
 _SUMMARIES: Final = {
@@ -30,28 +30,31 @@ CAUSES_MAX: Final = 3
 def farm_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report each farm that accepts no new clients, and each host that takes no clients."""
     config = snapshot.config
-    for farm in farms(config) if is_current(snapshot.view) else ():
-        resources = {each.node: each.resource for each in farm.hosts if each.resource is not None}
-        if not any(each.state is ResourceState.ONLINE for each in resources.values()):
+    for farm in farms(config):
+        resources = {host.node: host.resource for host in farm.hosts if host.resource is not None}
+        if not any(resource.state is ResourceState.ONLINE for resource in resources.values()):
             continue  # The problems of the group explain that.
-        for each in farm.problems:
-            if each.code in _REPORTED_AS_GROUP_PROBLEMS or (each.node and each.node not in resources):
-                continue
-            summary = _SUMMARIES.get(each.code, "{farm} takes no clients on {node}")
-            yield Problem(
-                code=each.code,
-                health=_health(config, farm, each),
-                kind="resource",
-                object=resources.get(each.node, farm.resource).name,
-                group=config.groups[farm.resource.group].name,
-                node=each.node,
-                summary=summary.format(farm=farm.resource.name, node=each.node),
-                cause=_cause(farm, each),
-                next_step=each.next_step,
-            )
+        for problem in problems_of_farm(config, farm):
+            if problem.code not in _REPORTED_AS_GROUP_PROBLEMS and problem.node in ("", *resources):
+                yield problem
 
 
-def _health(config: Config, farm: Farm, problem: FarmProblem) -> Health:
+def problems_of_farm(config: Config, farm: Farm) -> Iterator[Problem]:
+    """Yield all problems of a farm, each with its effect on the group, and with the instance that has it."""
+    instances = {host.node: host.resource for host in farm.hosts if host.resource is not None}
+    for problem in farm.problems:
+        summary = _SUMMARIES.get(problem.code, "{farm} takes no clients on {node}")
+        yield replace(
+            problem,
+            health=_health(config, farm, problem),
+            object=instances.get(problem.node, farm.resource).name,
+            group=config.groups[farm.resource.group].name,
+            summary=summary.format(farm=farm.resource.name, node=problem.node),
+            cause=_cause(farm, problem),
+        )
+
+
+def _health(config: Config, farm: Farm, problem: Problem) -> Health:
     if problem.code != "nlb-serves-nobody":
         return Health.DEGRADED
     groups = (each.resource.group for each in farm.hosts if each.resource is not None)
@@ -59,7 +62,7 @@ def _health(config: Config, farm: Farm, problem: FarmProblem) -> Health:
     return Health.UNKNOWN if ResourceState.ONLINE_PENDING in states else Health.FAILED
 
 
-def _cause(farm: Farm, problem: FarmProblem) -> str:
+def _cause(farm: Farm, problem: Problem) -> str:
     causes = [problem.cause]
     if problem.code == "nlb-serves-nobody":
         causes = [each.cause for each in farm.problems if each.node] or ["Every host has the weight 0."]

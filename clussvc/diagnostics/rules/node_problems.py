@@ -14,15 +14,15 @@ from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
 from clussvc.membership.links.working_set import PROBATION_MS_MAX
-from clussvc.model.config import Node
+from clussvc.model.config import Config, Network, Node
 from clussvc.model.maintenance_mode import maintenance_target
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
 from clussvc.model.suggestions import advice
 from clussvc.model.voting.missing_votes import joined
-from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED
+from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED, is_store_url
 
 
 def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:
@@ -160,8 +160,6 @@ def _restore_quorum(missing: list[Node]) -> str:
 def node_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report nodes that are down, unreachable, unhealthy or paused."""
     config, view = snapshot.config, snapshot.view
-    if not is_current(view):
-        return
     unreachable = unreachable_nodes(config, view)
     for node in config.nodes.values():
         name, peer = node.name, view.peers.get(node.id)
@@ -202,22 +200,41 @@ def node_problems(snapshot: Snapshot) -> Iterator[Problem]:
                 cause=node.quorum_paths.partition("; ")[0],
                 next_step="Check its storage connections with: multipath -ll",
             )
-        if node.up and node.quorum_trouble:
-            step = advice("Restore its access, then check with:", "validate")
-            if CREDENTIAL_REJECTED in node.quorum_trouble:
-                step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
-            yield problem(
-                code="quorum-device-unusable",
-                summary=f"{name} cannot use {config.quorum_device_description or 'the quorum device'}",
-                cause=masked_text(node.quorum_trouble),
-                next_step=step,
-            )
+
+
+def quorum_device_problems(snapshot: Snapshot) -> Iterator[Problem]:
+    """Report the nodes that cannot use the quorum disk or witness."""
+    config = snapshot.config
+    for node in config.nodes.values():
+        trouble = snapshot.probes.quorum_access.get(node.name)
+        if trouble is None and node.up and is_current(snapshot.view):
+            trouble = node.quorum_trouble
+        if not trouble:
+            continue
+        repair = "Let it reach the witness"
+        if not is_store_url(config.witness.path):
+            repair = "Give it the same storage under that name as the other nodes"
+        step = advice(f"{repair}, or choose another with 'cluster quorum set'. Then run:", "validate")
+        if CREDENTIAL_REJECTED in trouble:
+            step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
+        yield Problem(
+            code="quorum-device-unusable",
+            health=Health.DEGRADED,
+            level=Level.FAIL,
+            area="quorum",
+            kind="node",
+            object=node.name,
+            node=node.name,
+            summary=f"{node.name} cannot use {config.quorum_device_description or 'the quorum device'}",
+            cause=masked_text(trouble),
+            next_step=step,
+        )
 
 
 def deletion_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report deleted resources that a node is still stopping."""
     config = snapshot.config
-    for node in sorted({each.node for each in config.deleted.values()}) if is_current(snapshot.view) else ():
+    for node in sorted({each.node for each in config.deleted.values()}):
         name, left = config.node_name(node), [each.name for each in config.deleted.values() if each.node == node]
         yield Problem(
             kind="node",
@@ -263,6 +280,7 @@ def _down(snapshot: Snapshot, node: Node) -> Problem:
     return Problem(
         code=code,
         health=Health.DEGRADED,
+        level=Level.FAIL,
         kind="node",
         object=name,
         node=name,
@@ -276,22 +294,28 @@ def _down(snapshot: Snapshot, node: Node) -> Problem:
 def network_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report interfaces that do not work on nodes that are up."""
     config = snapshot.config
-    if not is_current(snapshot.view) or no_problems_reported(config):
-        return
-    for network in (each for each in config.all_networks if each.role):
-        for node, state in interface_states(config, network).items():
-            if state in (InterfaceState.FAILED, InterfaceState.UNREACHABLE):
-                failed = state is InterfaceState.FAILED
-                yield Problem(
-                    code="interface-failed",
-                    health=Health.DEGRADED,
-                    kind="network",
-                    object=network.name,
-                    node=config.node_name(node),
-                    summary=f"{network.name} does not work on {config.node_name(node)}",
-                    cause=failure_reason(config, network, node) if failed else "it does not reach all other nodes",
-                    next_step="Check the cable, the switch port and the firewall.",
-                )
+    for network in () if no_problems_reported(config) else config.all_networks:
+        if network.role:
+            yield from interface_problems(config, network)
+
+
+def interface_problems(config: Config, network: Network) -> Iterator[Problem]:
+    """Report the nodes that are up and on which this network does not work."""
+    for node, state in interface_states(config, network).items():
+        if state in (InterfaceState.FAILED, InterfaceState.UNREACHABLE):
+            failed = state is InterfaceState.FAILED
+            yield Problem(
+                code="interface-failed",
+                health=Health.DEGRADED,
+                level=Level.FAIL,
+                area="networks",
+                kind="network",
+                object=network.name,
+                node=config.node_name(node),
+                summary=f"{network.name} does not work on {config.node_name(node)}",
+                cause=failure_reason(config, network, node) if failed else "it does not reach all other nodes",
+                next_step="Check the cable, the switch port and the firewall.",
+            )
 
 
 def maintenance_problems(snapshot: Snapshot) -> Iterator[Problem]:

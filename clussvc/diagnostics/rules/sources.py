@@ -1,9 +1,10 @@
-"""The list of problem sources. To report a new kind of problem, write a source function and add it here."""
+"""The list of rules. To report a new kind of problem, write a rule and add it here."""
 
 from __future__ import annotations
 
 from typing import Final
 
+from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules import (
     client_networks,
     constraint_problems,
@@ -20,7 +21,7 @@ from clussvc.diagnostics.rules import (
 from clussvc.diagnostics.snapshot import Rule, Snapshot
 from clussvc.model.problems import Problem
 
-SOURCES: Final[tuple[Rule, ...]] = (
+RULES: Final[tuple[Rule, ...]] = (
     node_problems.quorum_problems,
     group_problems.second_copy_problems,
     disk_problems.disk_problems,
@@ -28,6 +29,7 @@ SOURCES: Final[tuple[Rule, ...]] = (
     link_problems.link_problems,
     patching.patch_problems,
     node_problems.node_problems,
+    node_problems.quorum_device_problems,
     fencing_problems.fencing_problems,
     group_problems.availability_problems,
     group_problems.suspension_problems,
@@ -44,9 +46,25 @@ SOURCES: Final[tuple[Rule, ...]] = (
     node_problems.deletion_problems,
     node_problems.maintenance_problems,
 )
-"""Among problems of the same health, those of an earlier source come first."""
+"""Among problems of the same health, those of an earlier rule come first."""
+_WITHOUT_QUORUM: Final = {
+    node_problems.quorum_problems,
+    node_problems.quorum_device_problems,
+    node_problems.maintenance_problems,
+    disk_problems.disk_problems,
+    link_problems.clone_problems,
+    link_problems.link_problems,
+    patching.patch_problems,
+    replication.replication_problems,
+    group_problems.second_copy_problems,
+    group_problems.suspension_problems,
+    group_problems.readiness_problems,
+    operation_problems.operation_problems,
+}
+"""The rules that also run on a node that does not follow the log. The others would report outdated states."""
 
 
 def find_problems(snapshot: Snapshot) -> list[Problem]:
     """Return all problems, worst first."""
-    return sorted((each for source in SOURCES for each in source(snapshot)), key=lambda each: -each.health.rank)
+    rules = RULES if is_current(snapshot.view) else [rule for rule in RULES if rule in _WITHOUT_QUORUM]
+    return sorted((problem for rule in rules for problem in rule(snapshot)), key=lambda problem: -problem.health.rank)

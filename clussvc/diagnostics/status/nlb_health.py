@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from clussvc.model.config import Config
+from clussvc.diagnostics.snapshot import about_resource
+from clussvc.model.config import Config, Resource
+from clussvc.model.problems import Problem
 from clussvc.nlb.config.port_rule import PortRule
-from clussvc.nlb.farm_state import Farm, FarmHealth, FarmHost, FarmProblem, HostCondition
+from clussvc.nlb.farm_state import Farm, FarmHealth, FarmHost, HostCondition
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import FarmHostRow, FarmHostRule, FarmProblemRow, FarmRow
@@ -22,7 +24,8 @@ RUNNING: Final = (HostCondition.STARTED, HostCondition.DRAINING)
 def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> FarmRow:
     """Return one farm. ``statuses`` has the answers by case-folded node name."""
     hosts = [_host_row(farm, host, statuses.get(host.node.casefold(), {})) for host in farm.hosts]
-    problems = [*farm.problems, *(silent_host(each["node"]) for each in hosts if each["state"] == "unknown")]
+    silent = [silent_host(config, farm.resource, host["node"]) for host in hosts if host["state"] == "unknown"]
+    problems = [*farm.problems, *silent]
     health = FarmHealth.DEGRADED if problems and farm.health is FarmHealth.OK else farm.health
     return {
         "name": farm.resource.name,
@@ -47,7 +50,7 @@ def farm_row(config: Config, farm: Farm, statuses: Mapping[str, Status]) -> Farm
                 "code": each.code,
                 "health": "failed" if each.code == "nlb-serves-nobody" else "degraded",
                 "node": each.node,
-                "cause": each.cause,
+                "cause": f"{each.cause.rstrip('.')}.",
                 "next_step": each.next_step,
             }
             for each in problems
@@ -78,14 +81,10 @@ def unknown_farm_row(config: Config, farm: Farm, node: str) -> FarmRow:
     }
 
 
-def silent_host(node: str) -> FarmProblem:
+def silent_host(config: Config, resource: Resource, node: str) -> Problem:
     """Return the problem of a host that should be running but did not answer."""
-    return FarmProblem(
-        code="nlb-host-silent",
-        node=node,
-        cause=f"The host {node} did not answer. It may be stalled, or its node may run an earlier release.",
-        next_step=f"Run 'nlb query' on {node}.",
-    )
+    text = f"The host {node} did not answer. It may be stalled, or its node may run an earlier release"
+    return about_resource(config, resource, "nlb", node).warning("nlb-host-silent", text, f"Run 'nlb query' on {node}.")
 
 
 def _host_row(farm: Farm, host: FarmHost, status: Status) -> FarmHostRow:

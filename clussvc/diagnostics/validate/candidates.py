@@ -7,17 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from clussvc.diagnostics.validate.findings import (
-    FAIL,
-    PASS,
-    WARNING,
-    Answers,
-    Finding,
-    machine_findings,
-    reservation_findings,
-)
+from clussvc.diagnostics.snapshot import Answers
 from clussvc.diagnostics.validate.host.report import host_findings
+from clussvc.diagnostics.validate.machines import machine_findings, reservation_findings
 from clussvc.diagnostics.validate.network_paths import NetworkPath, Networks
+from clussvc.model.problems import Problem, Subject
 from clussvc.model.settings import AUTO, LAN, WAN, Timing, find_profile
 
 SUBNET_SEPARATOR = " + "
@@ -72,35 +66,29 @@ def timing_for(facts: Answers, paths: Sequence[NetworkPath]) -> Timing:
     return WAN if slow_disk or slow_path else find_profile(AUTO)
 
 
-def candidate_findings(facts: Answers, networks: Networks, listening: Answers, timing: Timing) -> Iterator[Finding]:
+def candidate_findings(facts: Answers, networks: Networks, listening: Answers, timing: Timing) -> Iterator[Problem]:
     """Report on everything except the network paths between the machines."""
     for name, machine in facts.items():
         yield from machine_findings(name, machine, timing)
         if not machine["watchdog"] and "host_findings" not in machine:  # The host checks include the watchdog.
-            yield Finding(
-                WARNING, "fencing", f"{name} has no watchdog.", "Add a watchdog, or create a fence device later."
-            )
+            remedy = "Add a watchdog, or create a fence device later."
+            yield Subject("fencing", "node", name).warning("watchdog", f"{name} has no watchdog", remedy)
         for address in (address for address, port in listening[name]["ports"].items() if not port):
-            yield Finding(
-                FAIL, "networks", f"The port is already in use on {address}.", "Free it, or choose another port."
-            )
+            text = f"The port is already in use on {address}"
+            yield Subject("networks", "node", name).failure("port-in-use", text, "Free it, or choose another port.")
+    names = ", ".join(facts)
     if len({machine["version"] for machine in facts.values()}) > 1:
-        yield Finding(
-            FAIL, "system", "The machines have different releases.", "Install the same release on all of them."
-        )
+        text, remedy = "The machines have different releases", "Install the same release on all of them."
+        yield Subject("system", "node", names).failure("releases-differ", text, remedy)
     if not networks:
-        yield Finding(
-            FAIL,
-            "networks",
-            "No network was found on which each machine has an address of its own.",
-            "Run 'cluster create' or 'cluster join' on each, and give it its address.",
-        )
+        text = "No network was found on which each machine has an address of its own"
+        remedy = "Run 'cluster create' or 'cluster join' on each, and give it its address."
+        yield Subject("networks", "node", names).failure("no-common-network", text, remedy)
     yield from reservation_findings(facts)
     yield from host_findings(facts, up=facts)
-    for disk in sorted({disk for machine in facts.values() for disk in machine["disks"]}):
-        if missing := [name for name, machine in facts.items() if disk not in machine["disks"]]:
-            yield Finding(
-                WARNING, "storage", f"{disk} is not visible on {', '.join(missing)}.", "Attach it to all machines."
-            )
+    for path in sorted({path for machine in facts.values() for path in machine["disks"]}):
+        disk = Subject("storage", "disk", path)
+        if missing := ", ".join(name for name, machine in facts.items() if path not in machine["disks"]):
+            yield disk.warning("disk-visibility", f"{path} is not visible on {missing}", "Attach it to all machines.")
         else:
-            yield Finding(PASS, "storage", f"The empty disk {disk} is visible on all machines.")
+            yield disk.passed("disk-visibility", f"The empty disk {path} is visible on all machines")

@@ -1,86 +1,98 @@
-"""Findings of ``nlb diagnose``: inconsistencies between an NLB cluster and the rest of the configuration."""
+"""Validation of load-balanced clusters, and ``nlb diagnose``, which adds their present problems."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
 
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.diagnostics.rules.load_balancing import problems_of_farm
+from clussvc.diagnostics.snapshot import Answers, about_resource
 from clussvc.diagnostics.status.nlb_health import RUNNING, silent_host
 from clussvc.global_update.instances import resource_instances
 from clussvc.model.config import Config, Resource
-from clussvc.model.states import ResourceState
-from clussvc.nlb.config.properties import NlbProperties
-from clussvc.nlb.farm_state import Farm
+from clussvc.model.problems import Problem
+from clussvc.nlb.farm_state import Farm, farm_of
+
+_AREA = "nlb"
 
 
-def config_mismatches(config: Config, resource: Resource, instance: NlbProperties) -> list[str]:
-    """Return mismatches between hosts and nodes, and problems with the resources that rules follow."""
-    found = []
-    members = {node.name.casefold(): node for node in config.nodes.values()}
-    possible = resource.possible_owners
-    for one in instance.hosts:
-        node = members.get(one.node.casefold())
+def diagnose_farm(
+    assessment: Assessment, config: Config, resource: Resource, invalid: Sequence[str], statuses: Answers
+) -> list[Problem]:
+    """Return all problems of one farm. ``config`` has the stored states, and ``invalid`` the wrong properties."""
+    subject, farm = about_resource(config, resource, _AREA), farm_of(config, resource)
+    problems = [subject.failure("nlb-property-invalid", text, "Correct the property.") for text in invalid]
+    problems += farm_findings(config, resource, statuses)
+    names = {member.name for member in (resource, *resource_instances(config, resource))}
+    failures = [
+        problem
+        for problem in assessment.problems
+        if problem.code == "no-quorum" or (problem.code == "resource-failed" and problem.object in names)
+    ]
+    problems += failures
+    if farm is None:
+        return problems
+    failed_on = {problem.node for problem in failures}
+    for problem in problems_of_farm(config, farm):
+        if problem.code != "nlb-host-failed" or problem.node not in failed_on:
+            problems.append(problem)
+    here = config.node_name(assessment.view.node)
+    if statuses.get(here) == {} and farm.properties.host(here) and all(problem.node != here for problem in problems):
+        subject = about_resource(config, resource, _AREA, here)
+        problems.append(subject.warning("nlb-host-offline", f"{resource.name!r} is not online on {here}", ""))
+    return problems
+
+
+def farm_findings(config: Config, resource: Resource, statuses: Answers) -> Iterator[Problem]:
+    """Report mistakes in a farm's configuration, and what only its hosts know. A silent host has an empty status."""
+    farm = farm_of(config, resource)
+    if farm is not None:
+        yield from _mismatches(config, farm)
+    hosts = {host.node.casefold(): host for host in farm.hosts} if farm is not None else {}
+    reporters: dict[str, list[str]] = {}
+    for node, status in statuses.items():
+        host = hosts.get(node.casefold())
+        if host is not None and host.condition in RUNNING and not status:
+            yield silent_host(config, resource, node)
+        # A lasting fault is also a warning of the host's resource, which status reports.
+        raised = {problem.cause for problem in host.problems} if host is not None else ()
+        troubles = filter(None, map(status.get, ("parameters_trouble", "trouble", "refused")))
+        for text in (*status.get("findings", ()), *(text[0].upper() + text[1:] for text in troubles)):
+            if text not in raised:
+                reporters.setdefault(text, []).append(node)
+    for text, nodes in reporters.items():
+        names = ", ".join(nodes)
+        yield about_resource(config, resource, _AREA, names).warning("nlb-host-fault", names, "", cause=text)
+
+
+def _mismatches(config: Config, farm: Farm) -> Iterator[Problem]:
+    """Report mismatches between hosts and nodes, and problems with the resources that rules follow."""
+    resource, properties = farm.resource, farm.properties
+    subject, name, possible = about_resource(config, resource, _AREA), resource.name, resource.possible_owners
+    for host in properties.hosts:
+        node = config.node_named(host.node)
         if node is None:
-            found.append(f"{one.node} is a host, but not a node of this cluster; remove it with 'nlb removehost'.")
+            text = f"{host.node} is a host, but not a node of this cluster"
+            yield subject.warning("nlb-hosts-mismatch", text, "Remove it with 'nlb removehost'.")
         elif possible is not None and node.id not in possible:
-            found.append(
-                f"{one.node} is a host, but not a possible owner of {resource.name!r}; add it with 'cluster resource "
-                "add-owner'."
-            )
-    owners = [node for node in config.nodes.values() if possible is None or node.id in possible]
-    found += [
-        f"{node.name} is a possible owner of {resource.name!r}, but is not in HostParameters; add it with 'nlb "
-        "addhost'."
-        for node in owners
-        if instance.host(node.name) is None
-    ]
-    found += [
-        f"Port rule '{rule.title}' is bound to the resource {rule.resource!r}, which does not exist, so no host "
-        "accepts its traffic."
-        for rule in instance.cluster.rules
-        if rule.resource and config.resource_named(rule.resource) is None
-    ]
-    found += [
-        f"HostStates names {node!r}, which is not a host; the entry has no effect."
-        for node in instance.admin_states
-        if instance.host(node) is None
-    ]
-    found += [
-        f"Port rule '{rule.title}' follows {server.name!r}, which is in another group than {resource.name!r}, so it may"
-        " stop before DrainSeconds have passed. Put both into one group."
-        for rule in instance.cluster.rules
-        if resource.private.get("DrainSeconds")
-        and rule.resource
-        and (server := config.resource_named(rule.resource)) is not None
-        and server.instance_of is None
-        and server.group != resource.group
-    ]
-    return found
-
-
-def host_findings(status: Mapping[str, Any]) -> list[str]:
-    """Return what a host process reports as wrong in its answer to a status request."""
-    problems = (status.get(key) for key in ("parameters_trouble", "trouble", "refused"))
-    return [*status.get("findings", ()), *(f"{each[0].upper()}{each[1:].rstrip('.')}." for each in problems if each)]
-
-
-def farm_findings(farm: Farm, silent: Collection[str], known: Sequence[str]) -> list[str]:
-    """Return the problems of the farm that are not ``known`` yet. ``silent`` names the nodes that gave no status."""
-    asked = {node.casefold() for node in silent}
-    mute = [
-        silent_host(each.node) for each in farm.hosts if each.condition in RUNNING and each.node.casefold() in asked
-    ]
-    return [
-        f"{each.cause} {each.next_step}"
-        for each in (*farm.problems, *mute)
-        if each.code != "nlb-host-failed" and not any(text.endswith(each.cause) for text in known)
-    ]
-
-
-def failed_hosts(config: Config, resource: Resource) -> list[str]:
-    """Return a sentence with the cause for each host whose resource has failed."""
-    return [
-        f"{each.name!r} has failed on {config.node_name(config.groups[each.group].owner)}: {each.detail.rstrip('.')}."
-        for each in (resource, *resource_instances(config, resource))
-        if each.state is ResourceState.FAILED
-    ]
+            text = f"{host.node} is a host, but not a possible owner of {name!r}"
+            yield subject.warning("nlb-hosts-mismatch", text, "Add it with 'cluster resource add-owner'.")
+    for node in config.nodes.values():
+        if (possible is None or node.id in possible) and properties.host(node.name) is None:
+            text = f"{node.name} is a possible owner of {name!r}, but is not in HostParameters"
+            yield subject.warning("nlb-hosts-mismatch", text, "Add it with 'nlb addhost'.")
+    for node_name in properties.admin_states:
+        if properties.host(node_name) is None:
+            text = f"HostStates names {node_name!r}, which is not a host, so the entry has no effect"
+            yield subject.warning("nlb-hosts-mismatch", text, "Remove the entry.")
+    for rule in properties.cluster.rules:
+        server = config.resource_named(rule.resource) if rule.resource else None
+        if rule.resource and server is None:
+            text = f"Port rule '{rule.title}' is bound to the resource {rule.resource!r}, which does not exist"
+            remedy = "Create the resource, or change the rule."
+            yield subject.warning("nlb-server-missing", f"{text}, so no host accepts its traffic", remedy)
+        is_apart = server is not None and server.instance_of is None and server.group != resource.group
+        if is_apart and resource.private.get("DrainSeconds"):
+            text = f"Port rule '{rule.title}' follows {rule.resource!r}, which is in another group than {name!r}"
+            text += ", so it may stop before DrainSeconds have passed"
+            yield subject.warning("nlb-server-apart", text, "Put both into one group.")

@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Final
 
-from clussvc.diagnostics.validate.findings import WARNING, Finding
+from clussvc.diagnostics.snapshot import about_resource
 from clussvc.model.config import Config, Resource
+from clussvc.model.problems import Problem
 from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.resources.samba_settings import by_key, is_false
 from clussvc.resources.dependency import graph_of, providers_closure
@@ -33,7 +34,7 @@ class _Directory:
     share: str = ""
 
 
-def overlap_findings(config: Config, resources: Sequence[Resource]) -> Iterator[Finding]:
+def overlap_findings(config: Config, resources: Sequence[Resource]) -> Iterator[Problem]:
     """Yield a warning for each unsafe pair of a File Share and an NFS export among these resources."""
     exports = [one for each in resources if each.type in (GANESHA, KERNEL) for one in _exports(config, each)]
     shares = [_smb_share(config, each) for each in resources if exports and each.type == "File Share"]
@@ -43,10 +44,11 @@ def overlap_findings(config: Config, resources: Sequence[Resource]) -> Iterator[
             continue
         where = f"{smb.resource.name} and {nfs.resource.name} share {'/'.join(longer) or '/'} by both SMB and NFS"
         remedy = f"Use separate directories, or {', and '.join(risks.values())}."
-        yield Finding(WARNING, "configuration", f"{where}: {'; '.join(risks)}.", remedy)
+        subject = about_resource(config, smb.resource, "configuration")
+        yield subject.warning("shares-overlap", where, remedy, cause="; ".join(risks))
 
 
-def state_findings(config: Config, resources: Sequence[Resource]) -> Iterator[Finding]:
+def state_findings(config: Config, resources: Sequence[Resource]) -> Iterator[Problem]:
     """Yield a warning for each share or export among these resources that overlaps a Samba server's StateFolder."""
     shares = [each for each in resources if each.type == "File Share"]
     servers = [each for each in resources if each.type == "File Server"]
@@ -61,7 +63,8 @@ def state_findings(config: Config, resources: Sequence[Resource]) -> Iterator[Fi
                 f"{directory.resource.name} shares {'/'.join(longer)}, where {server.name} keeps passwords and keys. "
                 "A client with root's rights can read them."
             )
-            yield Finding(WARNING, "configuration", text, "Share a directory that does not contain the StateFolder.")
+            subject = about_resource(config, directory.resource, "configuration")
+            yield subject.warning("state-shared", text, "Share a directory that does not contain the StateFolder.")
 
 
 def _risks(smb: _Directory, nfs: _Directory) -> Iterator[tuple[str, str]]:

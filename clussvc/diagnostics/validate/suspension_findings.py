@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from clussvc.diagnostics.validate.findings import WARNING, Answers, Finding
+from clussvc.diagnostics.snapshot import Answers
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.failures import naming_node
 from clussvc.model.suggestions import command
 
@@ -18,7 +19,7 @@ NAMED_MAX: Final = 3
 _EFFECT: Final = "If its node loses contact with the cluster even briefly, the group is restarted instead of paused."
 
 
-def suspension_findings(config: Config, wanted: Collection[GroupId], answers: Answers) -> Iterator[Finding]:
+def suspension_findings(config: Config, wanted: Collection[GroupId], answers: Answers) -> Iterator[Problem]:
     """Warn about the groups among ``wanted`` (all if empty) that cannot be suspended. ``answers`` are from TOPIC."""
     groups = {each.id: each for each in config.groups.values() if each.id in (wanted or config.groups)}
     resources = [each for each in config.resources.values() if each.group in groups and each.instance_of is None]
@@ -26,22 +27,27 @@ def suspension_findings(config: Config, wanted: Collection[GroupId], answers: An
         return
     if config.level < LEVEL_MIN:
         text = f"No group can be suspended, because the functional level is below {LEVEL_MIN}."
-        yield Finding(WARNING, TOPIC, text, "Upgrade all nodes, then run: cluster upgrade finish")
+        remedy = "Upgrade all nodes, then run: cluster upgrade finish"
+        yield Subject(TOPIC, "cluster", config.name).warning("no-suspension", text, remedy)
         return
     for node, answer in answers.items():
         if problem := answer.get("freezer"):
-            text = f"No group can be suspended on {node}: {problem}."
-            yield Finding(WARNING, TOPIC, text, "Run the service as root, with cgroup v2 and Linux 5.2 or later.")
+            subject, text = Subject(TOPIC, "node", node), f"No group can be suspended on {node}"
+            remedy = "Run the service as root, with cgroup v2 and Linux 5.2 or later."
+            yield subject.warning("no-suspension", text, remedy, cause=problem)
     reasons: dict[GroupId, list[str]] = {each.group: [] for each in resources}
     for resource in resources:
         found = (naming_node(one.get("obstacles", {}).get(resource.id) or "", node) for node, one in answers.items())
         if obstacle := next(filter(None, found), ""):
             reasons[resource.group].append(f"{resource.name}: {obstacle.rstrip('.')}")
     for group, because in ((groups[each], because) for each, because in reasons.items()):
+        subject = Subject(TOPIC, "group", group.name, group.name)
         if not group.suspend_timeout_s:
             remedy = f"Unless that is intended: {command('group', 'set', group.name)} SuspendTimeout=60"
-            yield Finding(WARNING, TOPIC, f"{group.name} is not suspended, because its SuspendTimeout is 0.", remedy)
+            yield subject.warning(
+                "suspension-off", f"{group.name} is not suspended, because its SuspendTimeout is 0.", remedy
+            )
         elif because:
             more = f"; and {len(because) - NAMED_MAX} more" if len(because) > NAMED_MAX else ""
             text = f"{group.name} cannot be suspended ({'; '.join(because[:NAMED_MAX])}{more})."
-            yield Finding(WARNING, TOPIC, text, _EFFECT)
+            yield subject.warning("no-suspension", text, _EFFECT)

@@ -4,38 +4,40 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.diagnostics.validate.findings import PASS, WARNING, Answers, Finding
+from clussvc.diagnostics.snapshot import Answers
 from clussvc.membership.adaptive.policy import STEPS_MS
 from clussvc.membership.adaptive.stalls import lease_for_pause, tolerated_pause_ms
 from clussvc.model.config import Config
+from clussvc.model.problems import Problem, Subject
 from clussvc.model.settings import base_timing
 
 
-def timing_findings(config: Config, answers: Answers) -> Iterator[Finding]:
+def timing_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     """Report the lease that ``auto`` has selected, and each node whose worst stall the lease would not tolerate."""
-    timing = config.timing
+    timing, cluster = config.timing, Subject("system", "cluster", config.name)
     base_ms = base_timing(timing.profile).lease_ms
     if 0 < config.maximum_lease_ms < base_ms:
         reason = config.lease_because if timing.adaptive else "it applies only to the profile auto"
         text = f"The lease of {base_ms} ms exceeds MaximumLease={config.maximum_lease_ms}, because {reason}."
-        yield Finding(WARNING, "system", text, f"Change that, or run: cluster config set MaximumLease={base_ms}")
+        yield cluster.warning("lease-limit", text, f"Change that, or run: cluster config set MaximumLease={base_ms}")
     if timing.adaptive:
         because = f", because {config.lease_because}" if config.lease_because else ""
-        yield Finding(PASS, "system", f"The timing profile auto uses a lease of {timing.lease_ms} ms{because}.")
+        yield cluster.passed("lease", f"The timing profile auto uses a lease of {timing.lease_ms} ms{because}.")
         for node in config.nodes.values():
+            subject = Subject("system", "node", node.name)
             if node.up and node.needed_lease_because and 0 < config.maximum_lease_ms <= base_ms < node.needed_lease_ms:
                 text = f"{node.name} {node.needed_lease_because}, and needs a longer lease than MaximumLease allows."
                 remedy = f"Remove the cause, or run: cluster config set MaximumLease={node.needed_lease_ms}"
-                yield Finding(WARNING, "system", text, remedy)
+                yield subject.warning("lease-too-short", text, remedy)
             elif node.up and node.needed_lease_ms == STEPS_MS[-1] and node.needed_lease_because:
                 text = f"{node.name} {node.needed_lease_because}, and the profile auto has reached its longest lease."
-                yield Finding(WARNING, "system", text, "Remove the cause, or set TimingProfile=cloud.")
+                yield subject.warning("lease-too-short", text, "Remove the cause, or set TimingProfile=cloud.")
     elif config.minimum_lease_ms > timing.lease_ms:
         text = (
             f"MinimumLease={config.minimum_lease_ms} has no effect, because it applies only to the profile auto. "
             f"The lease is {timing.lease_ms} ms."
         )
-        yield Finding(WARNING, "system", text, f"Run: cluster config set TimingProfile={config.minimum_lease_ms}ms")
+        yield cluster.warning("lease-limit", text, f"Run: cluster config set TimingProfile={config.minimum_lease_ms}ms")
     tolerated_ms = tolerated_pause_ms(timing)
     for name, facts in answers.items():
         # Nodes of earlier releases do not report this.
@@ -50,4 +52,4 @@ def timing_findings(config: Config, answers: Answers) -> Iterator[Finding]:
         elif config.level >= 2:
             setting = f"MinimumLease={lease_ms}" if timing.adaptive else f"TimingProfile={lease_ms}ms"
             remedy = f"If that can recur, run: cluster config set {setting}"
-        yield Finding(WARNING, "system", text, remedy)
+        yield Subject("system", "node", name).warning("lease-too-short", text, remedy)

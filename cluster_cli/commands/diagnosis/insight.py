@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
@@ -60,7 +61,8 @@ def explain_object(
     for note in data.get("notes", ()):
         session.note(note)
     if data["kind"] == "group" and not any(requested):
-        return explain(session, name, data["parts"][0][1])
+        screen = explain(session, name, data["parts"][0][1])
+        return replace(screen, data={**screen.data, "problems": data["problems"]}) if "problems" in data else screen
     return Screen(text=paragraphs([], data["parts"]).lstrip("\n"), data=data)
 
 

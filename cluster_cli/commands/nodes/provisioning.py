@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from clussvc import api
 from clussvc.admin.client import certificate_folder
 from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
-from clussvc.diagnostics.validate.findings import FAIL, PASS
 from clussvc.global_update.checks.names import check_name
+from clussvc.model.problems import Level
 from cluster_cli.commands.administration import access
 from cluster_cli.commands.diagnosis import validate
 from cluster_cli.commands.nodes import node
@@ -107,8 +107,8 @@ def _validated(
 ) -> Survey:
     session.progress("Validating the machines...")
     found = survey(hosts, port, profile, cluster, subnets)
-    text = "\n".join(validate.lines([each for each in found.findings if each["level"] != PASS]))
-    if any(each["level"] == FAIL for each in found.findings):
+    text = "\n".join(validate.lines([each for each in found.findings if each["level"] != Level.PASS]))
+    if any(each["level"] == Level.FAIL for each in found.findings):
         raise CommandFailed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
     session.progress(text)
     return found

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.diagnostics.validate.findings import reservation_findings
+from clussvc.diagnostics.validate.machines import reservation_findings
 from clussvc.linux.storage.reservations import Reservations
 from clussvc.linux.storage.reserved_disks import confirm, holds, key_of, reports_reservations, take_over, whole_disk
 from clussvc.linux.storage.volumes import split_name
@@ -125,4 +125,4 @@ def test_validation_names_the_nodes_that_see_no_reservations(tmp_path):
     assert (good.level, bad.level) == (
         "pass",
         "warning",
-    ) and "/dev/b offers no persistent reservations to B" in bad.text
+    ) and "/dev/b offers no persistent reservations to B" in bad.sentence

@@ -4,11 +4,12 @@ import pytest
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
-from clussvc.diagnostics.validate.findings import group_findings
+from clussvc.diagnostics.validate.groups import readiness_findings
 from clussvc.groups.providers import readiness_values
 from clussvc.model.ids import NodeId
 from clussvc.service.type_inspector_main import answer
 from tests.operations.harness import World
+from tests.unit.diagnostics.samples import healthy
 
 DISK = "Physical Disk", {"Disk": "/dev/sdx", "MountPoint": "/srv/data"}
 UNIT = "Generic Service", {"ServiceName": "srv-data.mount"}
@@ -45,9 +46,12 @@ def test_a_path_that_may_come_with_the_group_is_examined_only_on_its_owner(provi
 
 
 def test_a_node_with_unexamined_paths_has_not_passed_all_checks():
-    (finding,) = group_findings({"NODE2": {"problems": {}, "fingerprints": {}, "unexamined": ["/srv/data/app"]}})
+    finding, other = readiness_findings(
+        healthy(), {"NODE2": {"problems": {}, "fingerprints": {}, "unexamined": ["/srv/data/app"]}}
+    )
 
-    assert finding.text.startswith("NODE2 did not examine /srv/data/app")
+    assert finding.sentence.startswith("NODE2 did not examine /srv/data/app")
+    assert other.sentence == "NODE2 passed the other checks."
 
 
 def test_directories_and_permissions(tmp_path):

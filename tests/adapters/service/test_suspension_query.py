@@ -25,12 +25,12 @@ def test_groups_that_cannot_be_suspended_are_named_with_the_reason():
         inspector.close()
 
     answers = {"A": {**answer, "freezer": ""}, "B": {"freezer": "no freezer"}, "C": {"silent": "it is unreachable"}}
-    assert [each.text for each in suspension_findings(config, [], answers)] == [
+    assert [each.sentence for each in suspension_findings(config, [], answers)] == [
         "No group can be suspended on B: no freezer.",
         "agent cannot be suspended (AGENT: the type OCF Agent does not support suspension).",
         "zero is not suspended, because its SuspendTimeout is 0.",
     ]
     assert not list(suspension_findings(config, ["good"], {"A": answers["A"]}))
     (old,) = suspension_findings(replace(config, level=1), [], answers)
-    assert "functional level" in old.text
+    assert "functional level" in old.sentence
     assert (summaries[0], summaries[1][:3]) == ("yes.", "no.")

@@ -5,8 +5,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.admin.claims import claim_findings
+from clussvc.admin.handlers.support.probes import probe_groups
 from clussvc.admin.server import AdminServer
+from clussvc.diagnostics.validate.claims import claim_findings
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.claims import parse_claim
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
@@ -116,10 +117,10 @@ def test_a_conflicting_default_is_a_note_and_fails_validation_until_it_is_change
         notes = run(f"res {name} /adddep:disk") + run(f"res {name} /adddep:ip")
 
     assert "cannot use the directory /srv/a/" in notes
-    assert len(list(claim_findings(access, ()))) == 2
+    assert len(list(claim_findings(access.config(), probe_groups(access, access.config(), [])))) == 2
     run("res two /priv Folder=second")
     run("res two /priv Port=9")
-    assert list(claim_findings(access, ())) == []
+    assert list(claim_findings(access.config(), probe_groups(access, access.config(), []))) == []
     assert "cannot use the port 9" in run("res one /priv Port=9", status=1)
 
 

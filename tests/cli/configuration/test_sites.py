@@ -4,7 +4,7 @@ import pytest
 from click.testing import CliRunner
 
 from clussvc.admin.server import AdminServer
-from clussvc.diagnostics.validate.site_findings import site_warnings
+from clussvc.diagnostics.validate.redundancy import site_findings
 from clussvc.model.sites import site_of
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
@@ -76,7 +76,8 @@ def test_the_private_property_counts_until_the_common_one_is_set(run, access, si
     assert "still a PreferredSite" in run("node NODE3 /prop Site=East")
     assert "takes precedence" in run("node NODE3 /priv Site=West")
     assert site_of(access.config().node_named("NODE3")) == "East"
-    assert [text for text, _ in site_warnings(access.config())] == ["No node is in the cluster's preferred site south."]
+    (problem,) = site_findings(access.config())
+    assert problem.sentence == "No node is in the cluster's preferred site south."
 
 
 def test_listings_show_sites_only_if_there_are_any(run):

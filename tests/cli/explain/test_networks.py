@@ -32,7 +32,7 @@ def test_a_failed_client_network_is_explained_as_a_fact_and_counts_as_an_outage(
 def test_a_network_that_one_node_depends_on_is_not_called_dispensable(cluster):
     cluster.access.add_network()
     cluster.access.report_interfaces("NODE2", "the link eth0 is down")
-    assert "It does not work on NODE2: the link eth0 is down." in cluster("explain 'Cluster Network 1'")
+    assert "Cluster Network 1 does not work on NODE2: the link eth0 is down." in cluster("explain 'Cluster Network 1'")
     output = cluster("explain 'Cluster Network 2'")
     assert "the cluster would lose NODE2" in output and "tolerates" not in output
 

@@ -9,7 +9,7 @@ import pytest
 
 from clussvc import codec
 from clussvc.admin.server import AdminServer
-from clussvc.diagnostics.validate.findings import FAIL, WARNING, disabled_device_findings
+from clussvc.diagnostics.validate.redundancy import fencing_findings
 from clussvc.model.resources.probes import Activity
 from cluster_cli.commands.administration import importing
 from cluster_cli.lab.cluster import run_cli
@@ -87,9 +87,9 @@ def test_imported_power_feeds_fence_only_once_both_are_enabled(cluster, access):
     assert "NODE2 cannot be fenced" in cluster("node").stderr
     assert "b-NODE2-1: it is disabled" in cluster("node fence NODE2 --force").stderr
     assert access.config().nodes[2].up
-    assert [WARNING] == [each.level for each in disabled_device_findings(access.config())]
+    assert ["warning"] == [each.level for each in fencing_findings(access.config(), {})]
     cluster("/prop FencingRequired=1")
-    assert [FAIL] == [each.level for each in disabled_device_findings(access.config())]
+    assert ["fail"] == [each.level for each in fencing_findings(access.config(), {})]
 
     cluster("fence b-NODE2-1 /prop Enabled=1")
     assert 0 == cluster("node NODE2 /fence").exit_code

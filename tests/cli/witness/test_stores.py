@@ -4,13 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks import quorum_checks
 from clussvc.global_update.apply.quorum.witness import set_witness
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.secret_values import texts_to_hide, with_placeholder_secrets
 from clussvc.global_update.updates import SetWitness, SetWitnessCredential
 from tests.cli.fake_access import FakeAccess
-from tests.cli.test_quorum_checks import handler
+from tests.cli.test_quorum_checks import handler, validated
 
 URL = "witness://third"
 
@@ -74,7 +73,7 @@ def test_a_url_needs_level_2(access, monkeypatch):
 def test_validation_compares_the_slowest_node_with_the_lease(access, response_ms, level):
     access.replies |= {"NODE1": {"response_ms": 3}, "NODE2": {"response_ms": response_ms}}
 
-    found = list(quorum_checks.device_findings(access, may_write=True))[-1]
+    (found,) = (row for row in validated(access, "quorum") if row["code"] == "witness-time")
 
-    assert level == found.level
-    assert f"takes {response_ms} ms for a decision of NODE2, and the lease of 500 ms leaves 180 ms" in found.text
+    assert level == found["level"]
+    assert f"takes {response_ms} ms for a decision of NODE2, and the lease of 500 ms leaves 180 ms" in found["text"]

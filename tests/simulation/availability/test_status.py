@@ -147,7 +147,7 @@ def test_a_fault_and_its_end_are_recorded_once_although_the_coordinator_changes(
 
         assert ["A link has failed", "A link fault has ended"] == [each.partition(":")[0] for each in events(world)]
         (finding,) = diagnose(world.status.events, ())
-        assert "once" in finding.text and "A link has failed" in finding.text
+        assert "once" in finding.sentence and "A link has failed" in finding.sentence
 
 
 @pytest.mark.parametrize("timing", [LAN, CLOUD], ids=["lan", "cloud"])

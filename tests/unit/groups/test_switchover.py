@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.checks.ocf_identity import instance_refusal
-from clussvc.admin.checks.switchovers import switchover_findings, switchover_notes
 from clussvc.diagnostics.rules.replication import _replica
+from clussvc.diagnostics.validate.switchovers import switchover_findings, switchover_notes
 from clussvc.global_update.result import with_groups, with_resources
 from clussvc.global_update.updates import (
     Batch,

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence, Set
 
 from clussvc.admin.checks.network.addresses import foreign_address_warning, is_outside_subnets_of, is_routed
-from clussvc.diagnostics.validate.findings import WARNING, Finding
+from clussvc.diagnostics.snapshot import about_resource
 from clussvc.groups.impact.values import Caution
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.problems import Problem
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.resources.alternatives import LEVEL, dispensable, not_allowed_on
 from clussvc.resources.dependency import is_optional
@@ -49,12 +50,13 @@ def dependency_remedies(config: Config) -> dict[str, str]:
     return found
 
 
-def address_findings(config: Config, groups: Sequence[GroupId]) -> Iterator[Finding]:
+def address_findings(config: Config, groups: Sequence[GroupId]) -> Iterator[Problem]:
     """Report the addresses of a routed cluster that are in none of its subnets. No ``groups`` means all of them."""
     for each in config.resources.values() if is_routed(config) else ():
         wanted = each.instance_of is None and (not groups or each.group in groups)
         if wanted and (text := foreign_address_warning(config, each)):
-            yield Finding(WARNING, "groups", text, "Correct its Address if it is mistyped.")
+            subject = about_resource(config, each, "groups")
+            yield subject.warning("address-outside-networks", text, "Correct its Address if it is mistyped.")
 
 
 def _dependencies(members: Sequence[Resource]) -> dict[ResourceId, object]:

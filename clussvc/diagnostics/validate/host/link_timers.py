@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from clussvc.diagnostics.validate.findings import PASS, WARNING, Answers, Finding
+from clussvc.diagnostics.snapshot import Answers
 from clussvc.membership.adaptive.policy import STEPS_MS, lease_floor
 from clussvc.model.config import Config
+from clussvc.model.problems import Problem, Subject
 from clussvc.model.settings import Timing, auto_timing, timing_for_lease
 
 _MECHANISMS: Final = {
@@ -21,7 +22,7 @@ _MECHANISMS: Final = {
 """For each mechanism: what causes a gap, and how to shorten it."""
 
 
-def link_timer_findings(config: Config, answers: Answers) -> Iterator[Finding]:
+def link_timer_findings(config: Config, answers: Answers) -> Iterator[Problem]:
     """Compare each timer below a heartbeat network with the shortest lease that the cluster may use."""
     if len(config.nodes) < 2:
         return
@@ -30,7 +31,7 @@ def link_timer_findings(config: Config, answers: Answers) -> Iterator[Finding]:
     for node, facts in answers.items():
         if error := facts.get("link_timers_error"):
             text = f"The bonds and bridges of {node} were not checked: {error}."
-            yield Finding(WARNING, "network", text, "Check them with: ip -details link")
+            yield Subject("network", "node", node).warning("not-checked", text, "Check them with: ip -details link")
         # Nodes of earlier releases report no timers.
         stacks = {place: stack for place, stack in enumerate(facts.get("link_timers", ())) if place in internal}
         timers = {(timer["link"], timer["mechanism"]): timer for stack in stacks.values() for timer in stack}
@@ -39,22 +40,22 @@ def link_timer_findings(config: Config, answers: Answers) -> Iterator[Finding]:
             yield _finding(config, node, timer, is_bypassed=is_bypassed)
 
 
-def _finding(config: Config, node: str, timer: Mapping[str, Any], *, is_bypassed: bool) -> Finding:
+def _finding(config: Config, node: str, timer: Mapping[str, Any], *, is_bypassed: bool) -> Problem:
     cause, tuning = _MECHANISMS.get(timer["mechanism"], ("a link fails", ""))
-    gap_ms = timer["gap_ms"]
+    subject, gap_ms = Subject("network", "node", node), timer["gap_ms"]
     duration = "indefinitely" if gap_ms is None else f"for {gap_ms} ms"
     text = f"{node}: {timer['link']} may drop heartbeats {duration} when {cause} ({timer['settings']})"
     if is_bypassed:
-        return Finding(PASS, "network", f"{text}, but another network carries them too.")
+        return subject.passed("link-timer", f"{text}, but another network carries them too.")
     timing, lease = config.timing, "the lease"
     if timing.adaptive:
         timing, lease = auto_timing(lease_floor(config).lease_ms), "the shortest lease"
     text += f", and {lease} of {timing.lease_ms} ms tolerates {_tolerated_gap_ms(timing)} ms."
     if gap_ms is not None and gap_ms <= _tolerated_gap_ms(timing):
-        return Finding(PASS, "network", text)
+        return subject.passed("link-timer", text)
     remedies = f"Add a second heartbeat network that does not use {timer['link']}", tuning
     remedy = ", or ".join(filter(None, remedies))
-    return Finding(WARNING, "network", text, remedy + _lease_advice(config, gap_ms))
+    return subject.warning("link-timer", text, remedy + _lease_advice(config, gap_ms))
 
 
 def _tolerated_gap_ms(timing: Timing) -> int:

@@ -7,23 +7,25 @@ import re
 import shlex
 from collections.abc import Iterator, Sequence
 
-from clussvc.diagnostics.validate.findings import PASS, WARNING, Finding
 from clussvc.diagnostics.validate.host.facts import Firewall, HostFacts, Interface, Needs, Port
 from clussvc.diagnostics.validate.host.iptables import filter_table
 from clussvc.diagnostics.validate.host.packet_filter import DROP, Packet, Table, Verdict, nftables_tables, verdicts
+from clussvc.model.problems import Problem, Subject
 
-_AREA = "firewall"
+_FIREWALL, _NETWORKS = (Subject(area, "node", "") for area in ("firewall", "networks"))
 
 
-def firewall_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
+def firewall_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     """Report each port that the firewall closes, with the command that opens it."""
     incomplete = any(each.startswith(("'nft", "'iptables", "'ip6tables")) for each in facts.failures)
     if facts.firewall.lacks_nft and not incomplete:
         text = "firewalld is running, but its rules cannot be read without the program nft."
-        yield Finding(WARNING, _AREA, text, "Install the package nftables, and validate again.")
+        yield _FIREWALL.warning("not-checked", text, "Install the package nftables, and validate again.")
         return
     if not facts.firewall.readable and not incomplete:
-        yield Finding(PASS, _AREA, "The firewall was not examined, because that needs root and nft or iptables.")
+        yield _FIREWALL.passed(
+            "not-checked", "The firewall was not examined, because that needs root and nft or iptables."
+        )
         return
     tables, unsure, names = _tables(facts.firewall), list[Port](), set[str]()
     closed: dict[tuple[str, str, str], list[Port]] = {}
@@ -45,13 +47,13 @@ def firewall_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
                 elif DROP in verdict.outcomes and source:
                     unsure.append(port)
     for (name, command, option), ports in closed.items():
-        yield Finding(WARNING, _AREA, f"{name} blocks {_listed(ports)}.", _remedy(name, command, option, ports))
+        yield _FIREWALL.warning("firewall", f"{name} blocks {_listed(ports)}.", _remedy(name, command, option, ports))
     if unsure and not closed:
         text = f"The firewall has rules that validation cannot evaluate for {_listed(unsure)}."
-        yield Finding(PASS, _AREA, text, "If the nodes cannot reach each other, check those rules.")
+        yield _FIREWALL.passed("not-checked", text, "If the nodes cannot reach each other, check those rules.")
     elif not closed and not incomplete:
         text = f"No port that the cluster needs is closed in {' or '.join(sorted(names))}."
-        yield Finding(PASS, _AREA, text if names else "No firewall rule filters incoming connections.")
+        yield _FIREWALL.passed("firewall", text if names else "No firewall rule filters incoming connections.")
 
 
 def _tables(firewall: Firewall) -> list[Table]:
@@ -114,17 +116,19 @@ def _interface_for(interfaces: Sequence[Interface], address: str) -> Interface |
     return max(fitting, key=lambda pair: pair[0])[1] if fitting else None
 
 
-def manager_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
+def manager_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     """Report whether a network manager would remove floating addresses."""
     interfaces = dict.fromkeys(filter(None, (_interface_for(facts.interfaces, each) for each in needs.floating)))
     for each in interfaces:
         if each.manager == "NetworkManager":
             text = f"NetworkManager manages {each.name}. The cluster restores floating addresses that it removes."
-            yield Finding(PASS, "networks", text, "Drain the node before you reactivate the connection.")
+            yield _NETWORKS.passed("network-manager", text, "Drain the node before you reactivate the connection.")
         elif not each.manager:
-            yield Finding(PASS, "networks", f"Neither systemd-networkd nor NetworkManager manages {each.name}.")
+            yield _NETWORKS.passed(
+                "network-manager", f"Neither systemd-networkd nor NetworkManager manages {each.name}."
+            )
         elif each.keep_configuration in ("yes", "true", "on", "1"):
-            yield Finding(PASS, "networks", f"systemd-networkd keeps floating addresses on {each.name}.")
+            yield _NETWORKS.passed("network-manager", f"systemd-networkd keeps floating addresses on {each.name}.")
         else:
             text = (
                 f"systemd-networkd removes floating addresses from {each.name} when it restarts, which interrupts "
@@ -132,4 +136,4 @@ def manager_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
             )
             file = shlex.quote(f"/etc/systemd/network/{each.network_file}.d/clussvc.conf")
             command = f"printf '[Network]\\nKeepConfiguration=yes\\n' | install -Dm644 /dev/stdin {file}"
-            yield Finding(WARNING, "networks", text, f"Run: {command} && networkctl reload")
+            yield _NETWORKS.warning("network-manager", text, f"Run: {command} && networkctl reload")

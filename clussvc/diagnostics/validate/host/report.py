@@ -8,9 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from clussvc.diagnostics.validate.findings import PASS, WARNING, Answers, Finding
+from clussvc.compat.answers import lacks_topic
+from clussvc.diagnostics.snapshot import Answers
 from clussvc.diagnostics.validate.host import network, system
 from clussvc.diagnostics.validate.host.facts import HostFacts, Needs
+from clussvc.model.problems import Level, Problem, Subject
 
 _CHECKS = (
     network.firewall_findings,
@@ -24,28 +26,30 @@ _CHECKS = (
 FINDINGS_MAX = 100
 
 
-def machine_report(facts: HostFacts, needs: Needs) -> list[Finding]:
+def machine_report(facts: HostFacts, needs: Needs) -> list[Problem]:
     """Return the findings of one machine, warnings first. They do not name the machine."""
-    found = [
-        Finding(WARNING, "system", f"The host checks are incomplete: {each}.", "Run that command there to see why.")
-        for each in facts.failures
+    machine, remedy = Subject("system", "node", ""), "Run that command there to see why."
+    problems = [
+        machine.warning("not-checked", "The host checks are incomplete", remedy, cause=failure)
+        for failure in facts.failures
     ]
-    found += (each for check in _CHECKS for each in check(facts, needs))
-    return sorted(found, key=lambda each: each.level == PASS)[:FINDINGS_MAX]
+    problems += (problem for check in _CHECKS for problem in check(facts, needs))
+    return sorted(problems, key=lambda problem: problem.level is Level.PASS)[:FINDINGS_MAX]
 
 
-def host_findings(answers: Answers, up: Collection[str]) -> Iterator[Finding]:
+def host_findings(answers: Answers, up: Collection[str]) -> Iterator[Problem]:
     """Combine the replies of the machines that are ``up``. A finding that several of them share is reported once."""
-    machines: dict[tuple[str, str, str, str], list[str]] = {}
+    machines: dict[tuple[str, Level, str, str, str], list[str]] = {}
     for name, answer in answers.items():
-        for each in answer.get("host_findings", ()):
-            level = PASS if each["level"] == PASS else WARNING
-            machines.setdefault((level, each["area"], each["text"], each["remedy"]), []).append(name)
+        for row in answer.get("host_findings", ()):
+            level = Level.PASS if row["level"] == Level.PASS else Level.WARNING
+            code = row.get("code", "host-warning")  # Releases up to 0.3.0 send none.
+            machines.setdefault((row["area"], level, code, row["text"], row["remedy"]), []).append(name)
         if "silent" in answer and name in up:
-            # This is how releases without host checks reply to the unknown topic.
-            earlier = "KeyError: 'host'" in answer["silent"]
-            reason = "it runs an earlier release" if earlier else answer["silent"]
+            earlier = lacks_topic(answer["silent"], "host")
+            text = f"The host was not checked: {'it runs an earlier release' if earlier else answer['silent']}"
             remedy = "Validate again after the upgrade." if earlier else "Validate again."
-            machines.setdefault((WARNING, "system", f"The host was not checked: {reason}.", remedy), []).append(name)
-    for (level, area, text, remedy), names in machines.items():
-        yield Finding(level, area, f"{', '.join(names)}: {text}", remedy)
+            machines.setdefault(("system", Level.WARNING, "not-checked", text, remedy), []).append(name)
+    for (area, level, code, text, remedy), sharing in machines.items():
+        names = ", ".join(sharing)
+        yield Subject(area, "node", names).result(level, code, names, remedy, cause=text)

@@ -8,9 +8,9 @@ import shlex
 from collections.abc import Iterator
 from typing import Final
 
-from clussvc.diagnostics.validate.findings import PASS, WARNING, Finding
 from clussvc.diagnostics.validate.host.facts import OWN_UNIT, HostFacts, Needs
 from clussvc.diagnostics.validate.host.servers import SERVERS
+from clussvc.model.problems import Problem, Subject
 
 WATCHDOG_DAEMONS: Final = ("watchdog.service", "wd_keepalive.service", "sbd.service", "watchdog-mux.service")
 DEFAULT_WATCHDOG: Final = "/dev/watchdog"
@@ -32,39 +32,41 @@ def _with_sockets(needs: Needs) -> dict[str, str]:
     return {**sockets, **needs.units}
 
 
-def confinement_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
+def confinement_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     """Report on SELinux and AppArmor."""
-    found, area = facts.confinement, "security"
+    found, security = facts.confinement, Subject("security", "node", "")
     if found.selinux == "enforcing" and "unconfined" not in found.own_label:
         text = f"SELinux confines clussvc as {found.own_label}, and no policy for clussvc is included."
         remedy = "Run it as unconfined_service_t. To see what was denied, run: ausearch -m avc -ts boot"
-        yield Finding(WARNING, area, text, remedy)
+        yield security.warning("confinement", text, remedy)
     elif found.selinux == "enforcing":
         remedy = "If a resource is denied access, run: ausearch -m avc -ts recent"
-        yield Finding(PASS, area, "SELinux is enforcing, and clussvc runs unconfined.", remedy)
+        yield security.passed("confinement", "SELinux is enforcing, and clussvc runs unconfined.", remedy)
     elif found.selinux:
-        yield Finding(PASS, area, "SELinux is permissive.")
+        yield security.passed("confinement", "SELinux is permissive.")
     elif not found.apparmor:
-        yield Finding(PASS, area, "Neither AppArmor nor SELinux is active.")
+        yield security.passed("confinement", "Neither AppArmor nor SELinux is active.")
     elif found.own_label.endswith("(enforce)"):
         text = f"AppArmor confines clussvc, and with it all resources, by the profile {found.own_label}."
-        yield Finding(WARNING, area, text, "Run it unconfined. To see what was denied, run: journalctl -k -g DENIED")
+        yield security.warning(
+            "confinement", text, "Run it unconfined. To see what was denied, run: journalctl -k -g DENIED"
+        )
     elif found.missing_rules:
         for program, remedy in found.missing_rules.items():
             text = f"AppArmor denies {program} access to the files of its resources."
-            yield Finding(WARNING, area, text, f"To allow it, {remedy}")
+            yield security.warning("confinement", text, f"To allow it, {remedy}")
     else:
         programs = {each.rpartition("/")[2] for each in found.enforced}
         if confined := [each for each in needs.servers if programs & set(SERVERS[each].programs)]:
             text = f"AppArmor enforces profiles for {', '.join(confined)}."
-            yield Finding(PASS, area, text, "If a server is denied access, run: journalctl -k -g DENIED")
+            yield security.passed("confinement", text, "If a server is denied access, run: journalctl -k -g DENIED")
         else:
-            yield Finding(PASS, area, "AppArmor is active, and does not confine clussvc.")
+            yield security.passed("confinement", "AppArmor is active, and does not confine clussvc.")
 
 
-def restart_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
+def restart_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     """Report package upgrades that restart the cluster's services or reboot the machine."""
-    found, area = facts.restarts, "restarts"
+    found, restarts = facts.restarts, Subject("restarts", "node", "")
     if facts.units is None:
         return
     managed = (facts.units[each].name for each in needs.units if each in facts.units and each.endswith(".service"))
@@ -74,12 +76,14 @@ def restart_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
         verb = "restarts" if found.needrestart == "a" else "offers to restart"
         text = f"needrestart {verb} {', '.join(restarted)} after library upgrades, which interrupts clustered services."
         lines = shlex.join(f"$nrconf{{override_rc}}{{q(^{re.escape(each)}$)}} = 0;" for each in restarted)
-        yield Finding(WARNING, area, text, f"Run: printf '%s\\n' {lines} >>/etc/needrestart/conf.d/clussvc-local.conf")
+        yield restarts.warning(
+            "automatic-restart", text, f"Run: printf '%s\\n' {lines} >>/etc/needrestart/conf.d/clussvc-local.conf"
+        )
     for name in found.rebooters:
         text = f"{name} reboots the machine after upgrades, so several nodes may be down at the same time."
-        yield Finding(WARNING, area, text, f"{_NO_REBOOT[name]}, and reboot one drained node at a time.")
+        yield restarts.warning("automatic-reboot", text, f"{_NO_REBOOT[name]}, and reboot one drained node at a time.")
     if not restarted and not found.rebooters:
-        yield Finding(PASS, area, "No automatic restart or reboot after package upgrades was found.")
+        yield restarts.passed("automatic-restart", "No automatic restart or reboot after package upgrades was found.")
 
 
 def _is_exempt(unit: str, patterns: tuple[str, ...]) -> bool:
@@ -90,10 +94,11 @@ def _is_exempt(unit: str, patterns: tuple[str, ...]) -> bool:
     return False
 
 
-def boot_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
+def boot_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     """Report whether the cluster service starts at boot, and whether anything that it manages does."""
     if (units := facts.units) is None:
         return
+    boot = Subject("boot", "node", "")
     found, own = [], units.get(OWN_UNIT)
     if own is None:
         remedy = "Install the clussvc package, or copy packaging/clussvc.service to /etc/systemd/system."
@@ -112,38 +117,39 @@ def boot_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
         for unit in sorted({enabled[each] for each in SERVERS[server].units if each in enabled} - managed.keys()):
             text = f"{unit} starts at boot, and may take the port of the resource {resource}."
             found.append((text, f"Unless the machine needs a server of its own, run: systemctl disable --now {unit}"))
-    yield from (Finding(WARNING, "boot", text, remedy) for text, remedy in found)
+    yield from (boot.warning("boot-units", text, remedy) for text, remedy in found)
     if needs.is_node and not found:
-        yield Finding(PASS, "boot", "clussvc starts at boot, and the services that it manages do not.")
+        yield boot.passed("boot-units", "clussvc starts at boot, and the services that it manages do not.")
 
 
-def hypervisor_findings(facts: HostFacts, _needs: Needs) -> Iterator[Finding]:
+def hypervisor_findings(facts: HostFacts, _needs: Needs) -> Iterator[Problem]:
     """Report whether the node would notice that its machine was reverted to a snapshot."""
-    found, area = facts.platform, "hypervisor"
+    found, hypervisor = facts.platform, Subject("hypervisor", "node", "")
     risk = "so a revert to a snapshot may go undetected and lose configuration changes"
     if found.generation_id:
-        yield Finding(PASS, area, "The virtual machine has a VM generation ID.")
+        yield hypervisor.passed("generation-id", "The virtual machine has a VM generation ID.")
     elif found.container:
-        yield Finding(PASS, area, f"The machine is a container ({found.container}).")
+        yield hypervisor.passed("generation-id", f"The machine is a container ({found.container}).")
     elif found.hypervisor in ("kvm", "qemu"):
         remedy = (
             "Add one (libvirt: <genid/>; Proxmox: vmgenid) and load the module qemu_fw_cfg at boot. Without one, "
             "revert all nodes or none."
         )
-        yield Finding(
-            WARNING, area, f"The virtual machine ({found.hypervisor}) has no VM generation ID, {risk}.", remedy
+        yield hypervisor.warning(
+            "generation-id", f"The virtual machine ({found.hypervisor}) has no VM generation ID, {risk}.", remedy
         )
     elif found.hypervisor:
         text = f"clussvc cannot read a VM generation ID on this hypervisor ({found.hypervisor}), {risk}."
-        yield Finding(
-            WARNING, area, text, "Revert all nodes or none. Evict a node and add it again instead of reverting it."
+        yield hypervisor.warning(
+            "generation-id", text, "Revert all nodes or none. Evict a node and add it again instead of reverting it."
         )
     elif found.hypervisor is not None:
-        yield Finding(PASS, area, "No hypervisor was detected.")
+        yield hypervisor.passed("generation-id", "No hypervisor was detected.")
 
 
-def watchdog_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
+def watchdog_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     """Report whether a watchdog is available for self-fencing. That is a warning only if the node depends on one."""
+    fencing = Subject("fencing", "node", "")
     device, units = needs.watchdog or DEFAULT_WATCHDOG, facts.units or {}
     daemons = [each for each in WATCHDOG_DAEMONS if each in units and units[each].active]
     if not facts.platform.watchdog:
@@ -159,12 +165,12 @@ def watchdog_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
         )
     else:
         hint = "" if needs.watchdog or needs.fenced else 'To use it, set self_fence = "watchdog" in node.toml.'
-        yield Finding(PASS, "fencing", f"The watchdog {device} is present.", hint)
+        yield fencing.passed("watchdog", f"The watchdog {device} is present.", hint)
         return
     if needs.fenced and not needs.watchdog:
-        yield Finding(PASS, "fencing", f"{text} The node is fenced by other means.")
+        yield fencing.passed("watchdog", f"{text} The node is fenced by other means.")
     else:
-        yield Finding(WARNING, "fencing", text, remedy)
+        yield fencing.warning("watchdog", text, remedy)
 
 
 def _first_name(device: str) -> str:

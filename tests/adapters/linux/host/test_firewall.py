@@ -96,7 +96,7 @@ def findings(firewall):
     eth0 = Interface(name="eth0", index=2, subnets=("10.0.0.0/24",))
     needs = Needs(ports=tuple(node_ports("10.0.0.1", 3343, ("10.0.0.2",))))
     found = firewall_findings(HostFacts(interfaces=(eth0,), firewall=firewall), needs)
-    return [(each.level, each.text, each.remedy) for each in found]
+    return [(each.level, each.sentence, each.next_step) for each in found]
 
 
 def test_firewalld_gets_a_command_for_the_zone_of_the_interface():

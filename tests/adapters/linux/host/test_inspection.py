@@ -36,8 +36,8 @@ def machine(root, files, timeout_s=30):
 
 def warnings(found):
     found = [each for each in found if each.level != "pass"]
-    assert all(each.level == "warning" and each.remedy for each in found)
-    return " ".join(each.text for each in found)
+    assert all(each.level == "warning" and each.next_step for each in found)
+    return " ".join(each.sentence for each in found)
 
 
 @pytest.mark.parametrize(
@@ -73,10 +73,10 @@ def test_the_needrestart_remedy_also_exempts_the_units_of_resources(tmp_path):
         return list(system.restart_findings(HostFacts(units=units, restarts=read_restarts(host, {})), needs))
 
     (before,) = check()
-    command = before.remedy.removeprefix("Run: ").replace(">>/etc", ">>etc")
+    command = before.next_step.removeprefix("Run: ").replace(">>/etc", ">>etc")
     subprocess.run(["sh", "-c", command], cwd=tmp_path, check=True)
 
-    assert ("clussvc.service, my-db@a.service" in before.text, warnings(check())) == (True, "")
+    assert ("clussvc.service, my-db@a.service" in before.sentence, warnings(check())) == (True, "")
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ def test_network_manager_is_recognised(tmp_path):
 
     found = network.manager_findings(facts, Needs(floating=("10.0.0.9", "10.1.0.9")))
 
-    assert [each.text.split()[0] for each in found] == ["NetworkManager", "Neither"]
+    assert [each.sentence.split()[0] for each in found] == ["NetworkManager", "Neither"]
 
 
 def test_a_watchdog_that_systemd_holds_is_reported_without_opening_it(tmp_path):

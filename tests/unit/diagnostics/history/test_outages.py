@@ -92,7 +92,7 @@ def test_diagnose_ignores_failures_that_were_requested():
         return history(*((at, "resource.failed", "App", because) for at in (20, 30, 40)))
 
     assert not list(diagnose(failures("an administrator forced it to fail"), []))
-    assert "App fails repeatedly" in next(diagnose(failures("is_alive returned false"), [])).text
+    assert "App fails repeatedly" in next(diagnose(failures("is_alive returned false"), [])).sentence
 
 
 def test_a_killed_service_gives_a_lower_bound_and_no_second_start_time():

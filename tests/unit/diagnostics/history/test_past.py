@@ -37,6 +37,6 @@ def test_the_cause_of_a_node_loss_at_second_100(log, truth):
 def test_simultaneous_lease_losses_suggest_a_common_cause():
     assert list(diagnose([], [line(1, "node.releasing"), line(900, "node.releasing", node="B")])) == []
     (found,) = diagnose([], [line(1, "node.releasing"), line(1, "node.releasing", node="B")])
-    assert "A and B lost their leases at the same moment" in found.text
+    assert "A and B lost their leases at the same moment" in found.sentence
     (found,) = diagnose([], [line(1, "node.releasing", node=each) for each in "ABC"])
-    assert "A, B and C lost" in found.text
+    assert "A, B and C lost" in found.sentence

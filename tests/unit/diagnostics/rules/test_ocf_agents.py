@@ -54,7 +54,7 @@ def test_a_group_shows_the_addresses_that_its_agents_add(private, expected):
 def test_validation_reports_agents_that_cannot_replicate():
     def findings(config, name, agent, *meta):
         found = property_findings(with_agent(config, name, Agent=agent, MetaAttributes=meta))
-        return "".join(each.text for each in found)
+        return "".join(each.sentence for each in found)
 
     assert "no Leadership promotes it" in findings(healthy(), "SITE", "pgsqlms")
     assert "" == findings(healthy(), "SITE", "galera", "promotable=true")

@@ -19,7 +19,7 @@ def test_shared_findings_are_merged_and_none_is_a_failure():
 
     found = host_findings(answers, up=answers.keys() - {"DOWN"})
 
-    assert [(each.level, each.text) for each in found] == [
+    assert [(each.level, each.sentence) for each in found] == [
         ("warning", "A, B: Something."),
         ("warning", "OLD: The host was not checked: it runs an earlier release."),
     ]
@@ -32,7 +32,7 @@ def test_a_socket_and_a_packaged_server_count_as_starting_at_boot():
 
     found = boot_findings(HostFacts(units=units), needs)
 
-    assert [each.remedy.split()[-1] for each in found] == ["db.socket", "nginx.service"]
+    assert [each.next_step.split()[-1] for each in found] == ["db.socket", "nginx.service"]
 
 
 def test_a_future_node_need_not_be_enabled():

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.diagnostics.validate.findings import WARNING
 from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
 from clussvc.model.config import Config, Node, default_network
+from clussvc.model.problems import Level
 from clussvc.model.settings import LAN, auto_timing
 
 NODES = {key: Node(id=key, name=f"N{key}", addresses=(f"10.0.0.{key}", f"10.0.1.{key}"), port=1) for key in (1, 2, 3)}
@@ -19,7 +19,7 @@ def bond(gap_ms, mechanism="miimon", link="bond0"):
 
 def remedies(config, *stacks):
     findings = link_timer_findings(config, {"N1": {"link_timers": stacks}, "N2": {}, "N3": {"silent": "it is down"}})
-    return [finding.remedy for finding in findings if finding.level == WARNING]
+    return [finding.next_step for finding in findings if finding.level == Level.WARNING]
 
 
 @pytest.mark.parametrize(("gap_ms", "lease_ms"), [(100, 300), (3_000, 3_600)])

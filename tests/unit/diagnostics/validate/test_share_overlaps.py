@@ -25,7 +25,7 @@ def risks(smb, nfs, nfs_type="NFS Share"):
         made("SMB", "File Share", {"ShareName": "data", "Path": "data", **smb}, "Server"),
         made("NFS", nfs_type, {"ShareName": "data", "Path": "data", **nfs}, "Disk"),
     ]
-    text = "".join(each.text for each in property_findings(with_resources(config, resources)))
+    text = "".join(each.sentence for each in property_findings(with_resources(config, resources)))
     return {each for each in (OPLOCKS, LATE, ACLS) if each in text}
 
 

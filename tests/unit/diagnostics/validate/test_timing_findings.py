@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.diagnostics.validate.findings import PASS, WARNING
 from clussvc.diagnostics.validate.timing_findings import timing_findings
 from clussvc.membership.adaptive.stalls import tolerated_pause_ms
 from clussvc.model.config import Config, Node
+from clussvc.model.problems import Level
 from clussvc.model.settings import LAN, auto_timing, parse_profile
 
 NODE = Node(id=1, name="N1", addresses=("192.0.2.1",), port=1, up=True)
@@ -17,7 +17,7 @@ AUTO = replace(FIXED, timing=auto_timing(500))
 
 def warnings(config: Config, **facts: int) -> list[str]:
     found = timing_findings(config, {"N1": facts})
-    return [f"{each.text} {each.remedy}" for each in found if each.level == WARNING]
+    return [f"{each.sentence} {each.next_step}" for each in found if each.level == Level.WARNING]
 
 
 def test_a_maximum_lease_that_is_exceeded_or_too_short_is_reported():
@@ -58,6 +58,6 @@ def test_auto_reports_its_lease_and_warns_at_its_limit():
 
     first = next(timing_findings(config, {}))
 
-    assert (first.level, "6000 ms, because N1 stalled for 2000 ms" in first.text) == (PASS, True)
+    assert (first.level, "6000 ms, because N1 stalled for 2000 ms" in first.sentence) == (Level.PASS, True)
     assert "has reached its longest lease" in warnings(config)[0]
     assert warnings(replace(config, nodes={1: replace(node, up=False)})) == []

@@ -79,7 +79,7 @@ def test_a_share_with_the_secrets_of_samba_gets_a_warning(kind, path, is_exposed
     old, new = (cluster(group("FILES", 1), disk, server, each) for each in (before, after))
 
     assert is_exposed == ("keeps passwords" in "".join(effect_notes(old, after, {})))
-    assert is_exposed == any("keeps passwords" in each.text for each in property_findings(new))
+    assert is_exposed == any("keeps passwords" in each.sentence for each in property_findings(new))
 
 
 @pytest.mark.parametrize(("host", "is_doubtful"), [("fs1", False), ("FS7", True)])

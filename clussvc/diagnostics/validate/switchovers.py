@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from clussvc.diagnostics.validate.findings import WARNING, Finding
+from clussvc.diagnostics.snapshot import about_resource
 from clussvc.global_update.instances import replicas_of
 from clussvc.global_update.updates import Batch, MoveGroup, RemovePossibleOwner, StopNode, Update
 from clussvc.groups.switchover import running_reports
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
+from clussvc.model.problems import Problem
 from clussvc.model.resources.ocf_agents import OCF_TYPE, POSITION_COMMAND
 from clussvc.model.states import ResourceState
 
 
-def switchover_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
+def switchover_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Problem]:
     """Yield the findings for these groups, or for the whole cluster."""
     for resource in config.resources.values():
         if (not groups or resource.group in groups) and (finding := _unverified(config, resource)):
@@ -26,7 +27,7 @@ def switchover_notes(config: Config, update: Update) -> Iterator[str]:
     for group in dict.fromkeys(_moved_groups(config, update)):
         for resource in config.resources_of(group):
             if resource.state is ResourceState.ONLINE and (finding := _unverified(config, resource)):
-                yield f"{finding.text} {finding.remedy}"
+                yield finding.with_next_step
 
 
 def _moved_groups(config: Config, update: Update) -> Iterator[GroupId]:
@@ -44,11 +45,12 @@ def _moved_groups(config: Config, update: Update) -> Iterator[GroupId]:
                 yield group.id
 
 
-def _unverified(config: Config, primary: Resource) -> Finding | None:
+def _unverified(config: Config, primary: Resource) -> Problem | None:
     replicas = replicas_of(config, primary)
     if not replicas or all(report.has_positions for report in running_reports(config, primary).values()):
         return None
     replica = config.resources[replicas[0].instance_of or replicas[0].id]
     text = f"A move of {primary.name} is not verified, and can lose writes: {replica.name} reports no position."
     step = f"Set {POSITION_COMMAND} on" if replica.type == OCF_TYPE else "Add replication_position to the code of"
-    return Finding(WARNING, "configuration", text, f"{step} {replica.name}, and restart its instances.")
+    remedy = f"{step} {replica.name}, and restart its instances."
+    return about_resource(config, primary, "configuration").warning("switchover-unverified", text, remedy)

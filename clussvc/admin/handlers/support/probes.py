@@ -1,0 +1,96 @@
+"""Collects the probes of a snapshot: the queries to all nodes on which validation is based."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Sequence
+from dataclasses import replace
+
+from clussvc.admin.checks import quorum_checks
+from clussvc.admin.checks.network.subnets import address_findings, dependency_remedies
+from clussvc.admin.checks.probes import NodeWarnings, pacemaker_nodes, probe_resources
+from clussvc.admin.checks.targets import with_answers
+from clussvc.admin.claims import declared_claims
+from clussvc.compat.answers import lacks_topic
+from clussvc.diagnostics.snapshot import Answers, Probes
+from clussvc.global_update.instances import with_replica_groups
+from clussvc.model.config import Config, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import GroupId
+from clussvc.nlb.config.properties import NlbProperties
+from clussvc.nlb.farm_state import farms
+from clussvc.ports import ClusterAccess
+
+
+def probe_groups(access: ClusterAccess, config: Config, groups: Sequence[GroupId]) -> Probes:
+    """Query the nodes about these groups, or about all if none is named."""
+    chosen = [resource for resource in config.resources.values() if not groups or resource.group in groups]
+    originals = [resource for resource in chosen if resource.instance_of is None]
+    ready = access.inquire({"topic": "ready", "groups": with_replica_groups(config, groups)})
+    warnings: NodeWarnings = {}
+    conflicts, unprobed = probe_resources(access, config, originals, warnings)
+    probes = Probes(
+        groups=groups,
+        ready=ready,
+        conflicts=conflicts,
+        unprobed=unprobed,
+        host_warnings=warnings,
+        suspension=access.inquire({"topic": "suspension", "groups": groups}),
+        addresses=list(address_findings(config, groups)),
+        subnet_remedies=dependency_remedies(config),
+        farms={
+            farm.resource.id: host_statuses(access, farm.resource, farm.properties) if farm.wanted else {}
+            for farm in farms(config)
+            if not groups or farm.resource.group in groups
+        },
+    )
+    try:
+        return replace(probes, claims=declared_claims(access, config, config.resources.values()))
+    except ClusterError as error:
+        return replace(probes, claims_error=error.message)
+
+
+def probe_cluster(access: ClusterAccess, config: Config, *, with_devices: bool) -> Probes:
+    """Query the nodes about all groups and their machines. ``with_devices`` also tests disks, fencing and witness."""
+    probes, stored = probe_groups(access, config, []), quorum_checks.config_with_access(access)
+    quorum_access, witness_trials = quorum_checks.probe_device(access, may_write=with_devices)
+    return replace(
+        probes,
+        pacemaker=pacemaker_nodes(access),
+        machines=access.inquire({"topic": "machine", "devices": with_devices}),
+        certificates=access.certificate_ends(),
+        quorum_access=quorum_access,
+        witness_trials=witness_trials,
+        stored=stored,
+        checked=with_answers(access, stored, stored.groups, probes.ready).config,
+    )
+
+
+def with_hosts(access: ClusterAccess, probes: Probes, *, with_paths: bool) -> Probes:
+    """Add the slow probes: the host checks, and optionally the measurement of all network paths."""
+    if with_paths:
+        word = secrets.token_hex(16)
+        listening = access.inquire({"topic": "listen", "word": word})
+        replies = access.inquire({"topic": "ways", "word": word, "listening": listening})
+        probes = replace(probes, paths=[path for reply in replies.values() for path in reply.get("ways", ())])
+    return replace(probes, hosts=access.inquire({"topic": "host"}))
+
+
+def host_statuses(access: ClusterAccess, resource: Resource, properties: NlbProperties | None) -> Answers:
+    """Query a farm's host on this node and on the others that are up. The status is empty if a host gives none.
+
+    Nodes of release 0.2.0 do not know the query. They are left out, because that is no fault of their hosts.
+    """
+    config, question = access.config(), {"ask": "status"}
+    here = config.node_name(access.node_id())
+    try:
+        statuses = {here: access.ask_balancer(resource.id, question)}
+    except ClusterError:
+        statuses = {here: {}}
+    up = [node.name for node in config.nodes.values() if node.up and node.name != here]
+    if others := [name for name in up if properties is not None and properties.host(name)]:
+        answers = access.inquire({"topic": "nlb", "resource": resource.id, "question": question}, others)
+        for name, answer in answers.items():
+            if not lacks_topic(answer.get("silent", ""), "nlb"):
+                statuses[name] = answer.get("status", {})
+    return statuses

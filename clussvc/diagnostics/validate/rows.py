@@ -1,0 +1,34 @@
+"""The rows of a validation report, which are also the format in which a machine sends its host findings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
+
+from clussvc.model.problems import Level, Problem
+
+if TYPE_CHECKING:
+    from clussvc.api.results.history import FindingRow
+
+ROWS_MAX: Final = 2_000
+
+
+def finding_row(problem: Problem) -> FindingRow:
+    """Convert one problem."""
+    return {
+        "level": problem.level.value,
+        "area": problem.area,
+        "text": problem.sentence,
+        "remedy": problem.next_step,
+        "code": problem.code,
+        "kind": problem.kind,
+        "object": problem.object,
+        "group": problem.group,
+        "node": problem.node,
+        "cause": problem.cause,
+    }
+
+
+def worst_first(problems: Iterable[Problem]) -> list[Problem]:
+    """Sort problems by level and area, and cut the list to the size of a report."""
+    return sorted(problems, key=lambda problem: (problem.level is Level.PASS, problem.level, problem.area))[:ROWS_MAX]
