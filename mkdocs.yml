@@ -151,6 +151,7 @@ nav:
           - plugins/index.md
           - plugins/replication.md
       - reference/health-checks.md
+      - reference/problems.md
       - reference/api.md
       - reference/http-api.md
       - reference/pacemaker-import.md
@@ -227,6 +228,7 @@ nav:
           - decisions/messages.md
           - decisions/console.md
           - decisions/http-api.md
+          - decisions/diagnostics.md
           - decisions/netlink.md
           - decisions/reset-connections.md
           - decisions/nfs-port-mapper.md

@@ -7,16 +7,18 @@ import shlex
 from dataclasses import replace
 
 import pytest
+from click.testing import CliRunner
 
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.global_update import updates
+from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel, LinkFault
-from cluster_cli import nlb_main
-from cluster_cli.main import execute
 from tests.adapters.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
+from tests.cli.test_screens import PROGRAMS
+from tests.unit.diagnostics.samples import PORT_TAKEN, reported
 
 PROBE = "probe All 80-80 TCP"
 
@@ -24,13 +26,17 @@ PROBE = "probe All 80-80 TCP"
 class Cluster:
     """The fake cluster, with SITE in the group WEB on NODE1, and the farm FARM on all nodes."""
 
-    def __init__(self, access, socket, capsys):
-        self.access, self._socket, self._capsys = access, socket, capsys
+    def __init__(self, access, runner):
+        self.access, self._runner = access, runner
 
-    def run(self, line):
+    def run(self, line, *, must_succeed=False):
         program, *words = shlex.split(line)
-        (nlb_main.execute if program == "nlb" else execute)(tuple(words), json=True, socket_path=self._socket)
-        return json.loads(self._capsys.readouterr().out or "null")
+        result = self._runner.invoke(PROGRAMS[program], ["--output", "json", *words])
+        assert not (must_succeed and result.exit_code), result.output
+        return json.loads(result.stdout or "null")
+
+    def change(self, line):
+        self.run(line, must_succeed=True)
 
     def apply(self, update):
         assert self.access.execute(update) is None
@@ -43,21 +49,26 @@ class Cluster:
 
 
 @pytest.fixture
-def cluster(tmp_path, capsys):
+def cluster(tmp_path):
     access, socket = FakeAccess(), str(tmp_path / "admin.sock")
     add(access, "WEB", "SITE")
     access.balancer = {"status": {"findings": []}}
     with AdminServer(access, socket):
-        cluster = Cluster(access, socket, capsys)
+        environment = {"CLUSSVC_SOCKET": socket, "XDG_CONFIG_HOME": str(tmp_path), "CLUSSVC_CERTS": None}
+        cluster = Cluster(access, CliRunner(env=environment))
         rule = '/rule:"All 80 TCP Multiple None probe=tcp"'
-        cluster.run(f"nlb create FARM /ip:10.0.0.200 /mask:24 /hosts:NODE1,NODE2,NODE3 {rule}")
-        cluster.run("cluster group start FARM")
+        cluster.change(f"nlb create FARM /ip:10.0.0.200 /mask:24 /hosts:NODE1,NODE2,NODE3 {rule}")
+        cluster.change("cluster group start FARM")
         yield cluster
 
 
 def fail(cluster, name="SITE"):
     cluster.access.failing = {name}
-    cluster.access.settle()
+    config = cluster.access.config()
+    resource = config.resource_named(name)
+    node = config.nodes[config.groups[resource.group].owned]
+    report = reported(node.id, ResourceState.FAILED, PORT_TAKEN, of=resource.id)
+    cluster.apply(replace(report, incarnation=node.incarnation))
 
 
 def cut_link(cluster):
@@ -79,7 +90,7 @@ def lack_program(cluster):
 
 
 def lose_witness(cluster):
-    cluster.run("cluster quorum set-witness /srv/witness")
+    cluster.change("cluster quorum set-witness /srv/witness --force")
     config = cluster.access.config()
     node = replace(config.nodes[2], quorum_trouble="it is not mounted")
     cluster.access.config = lambda: replace(config, nodes={**config.nodes, 2: node})
@@ -96,7 +107,7 @@ FAULTS = [
     # The fault, its code and object, what to explain, and whether it begins an outage in the history.
     (fail, "resource-failed", "SITE", "WEB", True),
     (lambda cluster: cluster.access.kill("NODE3"), "node-down", "NODE3", "NODE3", True),
-    (lambda cluster: cluster.run("cluster node pause NODE3"), "node-paused", "NODE3", "NODE3", False),
+    (lambda cluster: cluster.change("cluster node pause NODE3"), "node-paused", "NODE3", "NODE3", False),
     (cut_link, "link-failed", "NODE1 - NODE2", "NODE2", False),
     (lose_quorum, "no-quorum", "DEMO", "WEB", False),
     (lose_interface, "interface-failed", "Cluster Network 1", "'Cluster Network 1'", False),
@@ -104,7 +115,7 @@ FAULTS = [
     (lose_witness, "quorum-device-unusable", "NODE2", "NODE2", False),
     (lambda cluster: cluster.warn("SITE", "disk-space", "/srv is full"), "disk-space", "SITE", "SITE", False),
     (lambda cluster: fail(cluster, "FARM#2"), "resource-failed", "FARM#2", "group FARM", True),
-    (lambda cluster: cluster.run("nlb stop FARM:NODE2"), "nlb-host-stopped", "FARM#2", "group FARM", False),
+    (lambda cluster: cluster.change("nlb stop FARM:NODE2"), "nlb-host-stopped", "FARM#2", "group FARM", False),
     (lambda cluster: fail_probe(cluster, 2), "nlb-probe-failed", "FARM#2", "resource FARM", False),
     (lambda cluster: fail_probe(cluster, 1, 2, 3), "nlb-serves-nobody", "FARM", "group FARM", True),
 ]
@@ -154,8 +165,8 @@ def test_diagnose_counts_a_problem_under_the_code_that_status_uses(cluster):
 
 
 def test_explain_follows_a_problem_to_its_cause(cluster):
-    cluster.run("cluster resource remove-owner SITE NODE1 --force")
-    cluster.run("cluster resource remove-owner SITE NODE2 --force")
+    cluster.change("cluster resource remove-owner SITE NODE1 --force")
+    cluster.change("cluster resource remove-owner SITE NODE2 --force")
     cluster.access.kill("NODE3")
 
     problems = cluster.run("cluster explain WEB")["problems"]
