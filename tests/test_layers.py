@@ -58,7 +58,17 @@ MAY_IMPORT = {
     "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
     "groups": {"membership", "quorum", "resources", "global_update", "nlb", "constraints"},
     "core": {"membership", "quorum", "resources", "global_update", "groups"},
-    "diagnostics": {"operations", "membership", "resources", "global_update", "groups", "nlb", "constraints", "api"},
+    "diagnostics": {
+        "quorum",
+        "operations",
+        "membership",
+        "resources",
+        "global_update",
+        "groups",
+        "nlb",
+        "constraints",
+        "api",
+    },
     "api": {"groups", "diagnostics"},  # Their dataclasses declare some results.
     "operations": {"api"},  # Steps reach the cluster only through requests.
     # Adapters.
