@@ -149,6 +149,7 @@ nav:
       - reference/writing-resources.md
       - Plug-ins:
           - plugins/index.md
+          - plugins/commands.md
           - plugins/replication.md
       - reference/health-checks.md
       - reference/problems.md

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 from clussvc.model.config import Node
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.resources.config_check import ConfigCheck
-from clussvc.model.resources.figures import ClusterFigures
+from clussvc.model.resources.figures import ClusterFigures, Sample
 from clussvc.model.security.access_lists import Opening
 
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
@@ -329,6 +329,9 @@ class ClusterAccess(Protocol):
 
     def figures(self, nodes: Sequence[Node]) -> ClusterFigures:
         """Return the current figures of the replicas on these nodes. It waits at most a second for other nodes."""
+
+    def published_metrics(self) -> Mapping[ResourceId, Sequence[Sample]]:
+        """Return the valid metrics that resources have published on this node."""
 
     def connection_counts(self) -> Sequence[ConnectionCounts]:
         """Return this node's counters for each address with ResetConnections."""

@@ -7,9 +7,11 @@
 from __future__ import annotations
 
 import sys
+from typing import Any
 
 import click
 
+from clussvc.model.errors import ClusterError
 from cluster_cli import routing, streams
 from cluster_cli.cluster_exe.execution import BAD_SYNTAX, execute, exit_code
 
@@ -18,6 +20,13 @@ __all__ = ["BAD_SYNTAX", "execute", "exit_code", "main"]
 
 class _Program(click.Command):
     """A command that hands Linux-style lines over before it parses anything."""
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        try:
+            return super().main(*args, **kwargs)
+        except ClusterError as error:  # The commands of a plug-in are loaded while a line is being parsed.
+            streams.print_error(f"Error: {error.message}")
+            sys.exit(1)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         streams.prepare()

@@ -103,6 +103,8 @@ class Session:
     def call(self, query: Query[R], *, fresh: bool = False) -> R:
         """Run a query."""
         self._require(query.object)
+        if self.whatif and query[:2] == ("Resource", "start_job"):
+            _refuse_changing_job(query)
         try:
             return self.client.send(query, fresh=fresh)
         except AttributeError as missing:
@@ -321,6 +323,14 @@ class _SessionConnection:
 
     def new_id(self) -> str:
         return os.urandom(12).hex()
+
+
+def _refuse_changing_job(start: Query[Any]) -> None:
+    """End a dry run at a job that would change something."""
+    from clussvc.operations.jobs import only_reads
+
+    if not only_reads(Change(*start).argument("job")):
+        raise WhatIfStop
 
 
 def _not_supported() -> CommandFailed:

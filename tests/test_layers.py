@@ -27,7 +27,7 @@ LAYERS = {
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
         "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
         "nlb.host.control_socket", "resources.monitor", "resources.sdk", "resources.types", "servers",
-        "plugin",
+        "plugin", "packages",
     ),
     SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing"),
 }  # fmt: skip
@@ -35,16 +35,16 @@ LAYERS = {
 ``cluster_cli`` is layer 3."""
 
 PARTS_OF_A_TYPE = {
-    "manifest": (CORE, "api"),
     "requests": (CORE, "api"),
     "operations": (CORE, "operations"),
     "handler": (ADAPTER, "admin"),
+    "exporter": (ADAPTER, "metrics"),
     "commands": (INTERFACE, "cluster_cli"),
 }
 """The parts of a package in ``clussvc.resources.types`` that follow the rules of another component. So its operations
 are pure, and nothing in the service imports its commands."""
 
-SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native"}
+SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native", "packages"}
 """Every adapter may import these."""
 
 MAY_IMPORT = {
@@ -99,6 +99,8 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.admin.client",
     "clussvc.admin.operations.client",
     "clussvc.operations",
+    "clussvc.packages",
+    "clussvc.resources.types.manifests",
     "clussvc.admin.roles",
     "clussvc.admin.own_certificate",
     "clussvc.linux.files",
@@ -176,8 +178,10 @@ def is_within(module: str, *packages: str) -> bool:
 
 
 def part_of(module: str) -> str:
-    """Return the name below the package of a resource type, such as ``commands``; empty for other modules."""
+    """Return the name below the package of a resource type, such as ``commands``, or below ``clussvc.plugin``."""
     names = module.split(".")
+    if is_within(module, "clussvc.plugin"):
+        return "".join(names[2:3])
     return names[4] if is_within(module, "clussvc.resources.types") and len(names) > 4 else ""
 
 
@@ -185,7 +189,7 @@ def component(module: str) -> tuple[int, str]:
     """Return the layer and the component of a module."""
     if is_within(module, "cluster_cli"):
         return INTERFACE, "cluster_cli"
-    if module == "clussvc":
+    if module in ("clussvc", "clussvc.plugin", "clussvc.resources.types.manifests"):
         return CORE, "model"
     if part_of(module) in PARTS_OF_A_TYPE:
         return PARTS_OF_A_TYPE[part_of(module)]
@@ -204,6 +208,8 @@ def is_allowed(module: str, imported: str) -> bool:
             return True
         further = [each for user, names in WORKS_WITHOUT_A_SERVICE.items() if is_within(module, user) for each in names]
         return imported == "clussvc" or is_within(imported, *INTERFACES_MAY_IMPORT, *further)
+    if part_of(module) in ("handler", "exporter") and imported.split(".")[:4] == module.split(".")[:4]:
+        return other_layer <= layer
     if other_layer != layer:
         return other_layer < layer
     return other in {name, "model", "compat", *SHARED_ADAPTERS, *MAY_IMPORT.get(name, ())}

@@ -28,9 +28,9 @@ from typing import TYPE_CHECKING, Any, cast, overload
 
 from clussvc.admin import chunking
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
-from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES
+from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX
 from clussvc.admin.wire import POLL_EVENTS_MAX as POLL_EVENTS_MAX
-from clussvc.api.requests import Change, Query, R, Start, declaration_of
+from clussvc.api.requests import MODULES, Change, Query, R, Start, declaration_of
 from clussvc.api.requests import plain as plain_request
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
@@ -537,7 +537,6 @@ class ClusterClient:
         """Return the channel to an object, connecting if necessary. Unreachable endpoints move to the end of
         the list.
         """
-        assert object_ in OBJECT_NAMES, object_
         if object_ in self._open:
             return self._open[object_]
         problems: list[ClusterError] = []
@@ -562,6 +561,9 @@ class ClusterClient:
             self._open[object_] = self._endpoints[0].line(object_, connected)
         except (ChannelLost, CallRejected) as problem:
             connected.close()
+            if isinstance(problem, CallRejected) and not MODULES.get(object_, "").startswith("."):
+                message = f"The answering node cannot serve {object_}: {problem}"
+                raise ClusterError("plugin-unavailable", message, remote=True) from problem
             raise ClusterError(
                 "cannot-connect",
                 f"The cluster service closed the connection ({problem}). It may be stopping, too many administrators "

@@ -44,7 +44,7 @@ import Pyro5.server
 import Pyro5.socketutil
 
 from clussvc.admin.handlers.base import is_locked_out
-from clussvc.admin.handlers.registry import make_handlers
+from clussvc.admin.handlers.registry import HANDLERS, make_handlers
 from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, operators_gid
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
@@ -201,7 +201,7 @@ class AdminServer:
         """Answer requests until the client disconnects, sends an invalid message, or is idle for too long."""
         if caller.role is not None and not slot.identify(caller.who):
             return
-        daemon = _ConnectionDaemon(caller, connected)
+        daemon = _ConnectionDaemon(self._access, caller, connected)
         try:
             for name, handler in make_handlers(self._access, caller).items():
                 daemon.register(handler, name)
@@ -410,9 +410,8 @@ class DaemonInterface:
 
     def get_metadata(self, objectId: str) -> Any:
         """Return the methods of an object. Proxies request them when they connect."""
-        handler = self._daemon.objectsById.get(objectId)
-        if handler is None:
-            raise Pyro5.errors.DaemonError("unknown object")
+        if objectId not in self._daemon.objectsById:
+            self._daemon.register_package(objectId)
         return Pyro5.server.DaemonObject(self._daemon).get_metadata(objectId)
 
 
@@ -422,9 +421,20 @@ Pyro5.server.expose(DaemonInterface)
 class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
     """A Pyro5 daemon for one accepted connection."""
 
-    def __init__(self, caller: Caller, connected: socket.socket) -> None:
-        self._caller = caller
+    def __init__(self, access: ClusterAccess, caller: Caller, connected: socket.socket) -> None:
+        self._access, self._caller = access, caller
         super().__init__(connected_socket=connected, interface=DaemonInterface)
+
+    def register_package(self, name: str) -> None:
+        """Serve the object of a package, whose code is loaded only now. Raises ClusterError."""
+        try:
+            self.register(HANDLERS[name](self._access, self._caller, HANDLERS), name)
+        except KeyError:
+            raise ClusterError("plugin-missing", "unknown object; install its plug-in on that node.") from None
+        except ClusterError as error:
+            if self._caller.role is None:
+                raise ClusterError(error.code, "unknown object") from None
+            raise
 
     def answer(self, connection: _Connection, slot: _ConnectionSlot) -> None:
         """Read one message and answer it."""
@@ -454,7 +464,8 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
     ) -> None:
         """Report an invalid request without revealing file names, source lines or variables."""
         log.info("admin.request-refused: %s: %s", self._caller.who, exc_value)
-        plain = Pyro5.errors.PyroError("the request was not understood: unknown object, method or arguments")
+        message = "the request was not understood: unknown object, method or arguments"
+        plain = Pyro5.errors.PyroError(exc_value.message if isinstance(exc_value, ClusterError) else message)
         super()._sendExceptionResponse(connection, seq, SERIALIZER_ID, plain, [], flags, annotations)
 
 

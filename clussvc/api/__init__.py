@@ -43,15 +43,14 @@ else:
 
 
 def find(object_: str, method: str) -> Declaration | None:
-    """Return the declaration with these names."""
-    if object_ not in MODULES:
-        return None
-    importlib.import_module(MODULES[object_], __name__)
-    return DECLARED[object_].get(method)
+    """Return the declaration with these names. That of an installed package is known only once it is loaded."""
+    if object_ in MODULES:
+        importlib.import_module(MODULES[object_], __name__)
+    return DECLARED.get(object_, {}).get(method)
 
 
 def declarations() -> list[Declaration]:
-    """Return all declarations, in the order of the reference."""
+    """Return all declarations of this release, in the order of the reference."""
     for module in MODULES.values():
         importlib.import_module(module, __name__)
     return [declaration for object_ in MODULES for declaration in DECLARED[object_].values()]

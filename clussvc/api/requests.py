@@ -14,6 +14,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Annotated, Any, Final, Generic, Literal, NamedTuple, ParamSpec, TypeVar, cast
 
 from clussvc.api.support.roles import Role
+from clussvc.resources.types.manifests import BUILT_IN
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -35,14 +36,12 @@ MODULES: Final = {
     "HttpApi": ".http_api",
     "Token": ".token",
     "Nlb": ".nlb",
-    "PostgreSQL": "clussvc.resources.types.postgresql.requests",
-    "Mirror": "clussvc.resources.types.mirror.requests",
-    "FileServer": "clussvc.resources.types.shares.requests",
+    **{manifest.object: f"{manifest.package}.requests" for manifest in BUILT_IN if manifest.object},
     "Deployment": ".deployment",
     "Operation": ".operation",
     "Patch": ".patch",
 }
-"""The module of each object."""
+"""The module of each object, except those of installed packages."""
 
 Plain = dict[str, Any]
 """A JSON object whose keys are not declared."""
@@ -203,7 +202,8 @@ DECLARED: Final[dict[str, dict[str, Declaration]]] = {}
 
 def declaration_of(request: Query[Any] | Change | Start) -> Declaration:
     """Return the declaration of a request."""
-    importlib.import_module(MODULES[request.object], __package__)
+    if request.object in MODULES:
+        importlib.import_module(MODULES[request.object], __package__)
     return DECLARED[request.object][request.method]
 
 

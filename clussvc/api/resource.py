@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import ApiObject
+from clussvc.api.requests import ApiObject, Plain
 from clussvc.api.support.arguments import Assigned
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import ResourceLogPage
-    from clussvc.api.results.objects import CheckpointRow, PropertyRow, ResourceRow
+    from clussvc.api.results.objects import CheckpointRow, MetricRow, PropertyRow, ResourceRow
     from clussvc.api.results.operations import OperationRow
 
 OBJECT: Final = ApiObject("Resource")
@@ -203,3 +203,18 @@ def set_private(
 @OBJECT.operation(Role.OPERATOR, "rolling_restart")
 def rolling_restart(name: str, step_limit_s: float | None = 300) -> OperationRow:
     """Like ``Group.rolling_restart``, for one resource and its dependents."""
+
+
+@OBJECT.query()
+def metrics(name: str) -> list[MetricRow]:
+    """Return the samples that the resource, or each of its instances, has published."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def start_job(name: str, node: str, job_id: str, job: str, arguments: str = "{}") -> Plain:
+    """Start a job of the resource's plug-in on a node, once for each ``job_id``. ``arguments`` is a JSON object."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def job(node: str, job_id: str, stop: bool = False) -> Plain:
+    """Return the ``progress`` of a running job, its ``result``, or its ``error`` and ``code``. ``stop`` kills it."""

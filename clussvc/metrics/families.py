@@ -8,6 +8,7 @@ over all nodes is correct. Every node reports groups; resources are reported by 
 from __future__ import annotations
 
 import datetime
+import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -23,16 +24,16 @@ from clussvc.groups.reporting.status import GroupSummary, group_summary
 from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.connections import connection_families
-from clussvc.metrics.databases import database_families
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.health import can_act
-from clussvc.metrics.mirrors import mirror_families
 from clussvc.metrics.nlb import HostStatuses, farm_families, host_families
+from clussvc.metrics.packages import exporter_families, published_families
 from clussvc.metrics.replication import replication_families
 from clussvc.metrics.status import health_gauges
 from clussvc.model.config import Config, Group, Resource
-from clussvc.model.ids import NodeId
+from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.connection_counts import ConnectionCounts
+from clussvc.model.resources.figures import Sample
 from clussvc.model.sites import site_of
 from clussvc.model.states import GroupState, InterfaceState, NodeState, ResourceState
 from clussvc.model.view import Channel, LiveView
@@ -53,18 +54,26 @@ class MetricsInput:
     tally: EventCounts
     balancers: HostStatuses = field(default_factory=dict)
     connections: Sequence[ConnectionCounts] = ()
+    published: Mapping[ResourceId, Sequence[Sample]] = field(default_factory=dict)
 
 
 def families(data: MetricsInput) -> Iterator[Metric]:
-    """Yield all metric families."""
+    """Yield all metric families. Those of packages are left out if their names are taken."""
+    taken = set()
+    for family in itertools.chain(_built_in(data), exporter_families(data.assessment)):
+        if family.name not in taken:
+            taken.add(family.name)
+            yield family
+    yield from published_families(data.config, data.view.node, data.published, taken)
+
+
+def _built_in(data: MetricsInput) -> Iterator[Metric]:
     yield from _own(data)
     yield from _nodes(data)
     yield from _groups(data)
     yield from _resources(data)
     yield from (FamilyBuilder(data.config.name).gauge(*each) for each in health_gauges(data.assessment))
     yield from replication_families(data.assessment, known=can_act(data.view))
-    yield from database_families(data.assessment)
-    yield from mirror_families(data.assessment)
     yield from connection_families(data.config.name, data.connections)
     yield from farm_families(data.config, known=can_act(data.view))
     yield from host_families(data.config.name, data.balancers)

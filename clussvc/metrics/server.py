@@ -1,4 +1,4 @@
-"""HTTP server for ``/metrics`` (Prometheus), and ``/health``, ``/group/...`` and ``/postgresql/...`` (load balancers).
+"""HTTP server for ``/metrics`` (Prometheus), and ``/health``, ``/group/...`` and paths of packages (load balancers).
 
 Each connection has its own thread, so a large scrape never delays a health check.
 
@@ -28,10 +28,10 @@ from clussvc.diagnostics.status.databases import database_nodes
 from clussvc.http_server import PLAIN_TEXT, HttpServer, Limits, Request, Response
 from clussvc.linux.net.freebind import bind_early
 from clussvc.metrics import health
-from clussvc.metrics.database_health import database_health
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.families import MetricsInput, families
 from clussvc.metrics.nlb import local_host_statuses
+from clussvc.metrics.packages import ask_exporter, exporters
 from clussvc.metrics.status import public_report
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -51,7 +51,6 @@ METRICS: Final = "text/plain; version=0.0.4; charset=utf-8"
 INDEX: Final = (
     "/metrics: for Prometheus\n/health: whether this node can act\n/group/NAME: whether the group is online here"
     "\n/status: the health of the cluster, as JSON"
-    "\n/postgresql/GROUP/primary, /postgresql/GROUP/replica?lag=LIMIT: whether the server here has that role"
 )
 
 
@@ -110,16 +109,20 @@ class MetricsServer:
 
     def _health(self, path: str, query: str) -> health.HealthStatus:
         if path == "/":
-            return health.HealthStatus(status=HTTPStatus.OK, because=INDEX)
+            manifests = exporters(self._access.config())
+            paths = [ask_exporter(manifest, lambda exporter: getattr(exporter, "PATHS", "")) for manifest in manifests]
+            return health.HealthStatus(status=HTTPStatus.OK, because="\n".join([INDEX, *filter(None, paths)]))
         if path == "/health":
             return health.node_health(self._access.view())
         kind, _, name = path[1:].partition("/")
-        if kind == "postgresql":
-            config, view = self._access.config(), self._access.view()
-            figures = self._access.figures([each for each in config.nodes.values() if each.id == view.node])
-            return database_health(config, view, figures, name, query)
         if kind == "group" and name:
             return health.group_health(self._access.config(), self._access.view(), unquote(name, errors="strict"))
+        for manifest in exporters(self._access.config()):
+            if manifest.word == kind and ask_exporter(manifest, lambda exporter: hasattr(exporter, "health_check")):
+                answer: health.HealthStatus = ask_exporter(
+                    manifest, lambda exporter: exporter.health_check(self._access, name, query)
+                )
+                return answer
         return health.HealthStatus(status=HTTPStatus.NOT_FOUND, because="Not found; / lists the available paths.")
 
 
@@ -146,6 +149,7 @@ class _MetricsSource:
             losses=self._outlook.node_failure_problems(config, now_ms=time.time_ns() // 1_000_000) if can_act else {},
             tally=self._tally,
             connections=self._access.connection_counts(),
+            published=self._access.published_metrics() if can_act else {},
             balancers=local_host_statuses(self._access, config) if can_act else {},
         )
         return generate_latest(self).decode()

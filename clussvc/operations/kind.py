@@ -94,10 +94,16 @@ def find_kind(name: str) -> Kind | None:
     """Return the kind that a request such as ``Node.restart_service`` starts."""
     object_, _, method = name.partition(".")
     declared = api.find(object_, method)
-    return kind_of(declared) if isinstance(declared, StartType) else None
+    return _listed(declared) if isinstance(declared, StartType) else None
 
 
 def kind_of(declared: StartType[Any]) -> Kind:
     """Return the kind that a declared request starts, and import its module."""
-    kinds: Sequence[Kind] = importlib.import_module(declared.module).KINDS
-    return next(kind for kind in kinds if kind.declared is declared)
+    kind = _listed(declared)
+    assert kind is not None, f"{declared.name} is not in the KINDS of {declared.module}"
+    return kind
+
+
+def _listed(declared: StartType[Any]) -> Kind | None:
+    kinds: Sequence[Kind] = getattr(importlib.import_module(declared.module), "KINDS", ())
+    return next((kind for kind in kinds if kind.declared is declared), None)

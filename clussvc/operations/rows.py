@@ -14,10 +14,14 @@ if TYPE_CHECKING:
 
 
 def required_role(operation: Operation) -> Role:
-    """Return the lowest role that may start or cancel such an operation."""
+    """Return the lowest role that may start or cancel such an operation. It is that of its author if the
+    declaration is unknown here.
+    """
     object_, _, method = operation.kind.partition(".")
     declared = api.find(object_, method)
-    return declared.role if declared else Role.ADMINISTRATOR
+    return (
+        declared.role if declared else next((role for role in Role if role.word == operation.role), Role.ADMINISTRATOR)
+    )
 
 
 def operation_row(operation: Operation) -> OperationRow:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import functools
 import json
+import operator
 from collections.abc import Callable
 from dataclasses import replace
 from enum import Enum, auto, unique
@@ -18,6 +20,8 @@ ATTEMPTS_MAX: Final = 3
 """How often an action is tried if there is no way back: an undo, the clean-up, a step past the point of no return."""
 RETRY_PAUSE_S: Final = 2.0
 STATUS_CANCELLED: Final = 1223
+
+Guarded = Callable[[Callable[[], None]], None]
 
 
 @unique
@@ -69,8 +73,11 @@ def progress_after(operation: Operation, phase: Phase, failure: Failure | None) 
             assert_never(phase)
 
 
-def run_to_end(driver: Driver, log_defect: Callable[[], None]) -> None:
-    """Run the remaining actions. Raises Interrupted. ``log_defect`` is called while a bug's exception is handled."""
+def run_to_end(driver: Driver, log_defect: Callable[[], None], guarded: Guarded = operator.call) -> None:
+    """Run the remaining actions, each through ``guarded``. Raises Interrupted.
+
+    ``log_defect`` is called while a bug's exception is handled.
+    """
     operation = driver.record()
     kind = find_kind(operation.kind)
     if kind is None or any(step.name not in kind.steps for step in operation.steps):
@@ -80,7 +87,7 @@ def run_to_end(driver: Driver, log_defect: Callable[[], None]) -> None:
     run = Run(driver, arguments, redactor_of(kind.declared, arguments))
     while (action := next_step(driver.record())) is not None:
         try:
-            failure = _try_action(run, kind, action, log_defect)
+            failure = _try_action(run, kind, action, log_defect, guarded)
             driver.commit(progress_after(run.current(), action.phase, failure))
         except Aborted as aborted:
             failure = Failure(code=aborted.code, status=aborted.status, message=run.clean(aborted.message))
@@ -92,7 +99,7 @@ def run_to_end(driver: Driver, log_defect: Callable[[], None]) -> None:
             driver.commit(progress_after(operation, Phase.DO, failure))
 
 
-def _try_action(run: Run, kind: Kind, action: Next, log_defect: Callable[[], None]) -> Failure | None:
+def _try_action(run: Run, kind: Kind, action: Next, log_defect: Callable[[], None], guarded: Guarded) -> Failure | None:
     """Perform an action, repeatedly if there is no way back, and return its last failure."""
     failure = None
     attempts = 1 if run.current().can_cancel else ATTEMPTS_MAX
@@ -101,7 +108,7 @@ def _try_action(run: Run, kind: Kind, action: Next, log_defect: Callable[[], Non
         if attempt:
             run.sleep(RETRY_PAUSE_S)
         try:
-            _perform(run, kind, action)
+            guarded(functools.partial(_perform, run, kind, action))
             return None
         except Failed as failed:
             if isinstance(failed, Aborted) and action.phase is Phase.DO:

@@ -26,7 +26,7 @@ from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Sele
 from clussvc.model.reports import Report
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.connection_counts import ConnectionCounts
-from clussvc.model.resources.figures import ClusterFigures
+from clussvc.model.resources.figures import ClusterFigures, Sample
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.access_lists import Opening
 from clussvc.model.security.redaction import Redactor
@@ -36,6 +36,7 @@ from clussvc.nlb.host.manager import NlbHostManager
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.resources.sdk.figures import local_metrics
 from clussvc.resources.types.catalogue import access_openings
 from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.pki.certificates import CertificateManager
@@ -274,6 +275,10 @@ class AdminBackend:
     def figures(self, nodes: Sequence[Node]) -> ClusterFigures:
         """Return the current figures of the replicas on these nodes. It waits at most a second for other nodes."""
         return self._figures.collect(nodes)
+
+    def published_metrics(self) -> Mapping[ResourceId, Sequence[Sample]]:
+        """Return the valid metrics that resources have published on this node."""
+        return local_metrics(self._node_config.run)
 
     def connection_counts(self) -> Sequence[ConnectionCounts]:
         """Return this node's counters for each address with ResetConnections."""

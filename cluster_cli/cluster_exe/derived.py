@@ -12,7 +12,7 @@ from typing import Any
 
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT, WHAT_IF
 from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE, Invocation, ObjectSpec, OptionSpec, action, modifier
-from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands import find_subject
 from cluster_cli.commands.common import converted
 from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of
 from cluster_cli.inputs.lists import split_list
@@ -37,7 +37,9 @@ def object_of(word: str) -> ObjectSpec:
     if any(declared.name == WAIT.name for declared in actions):
         actions, waiting = [*map(_with_seconds, actions)], []
     options = (*actions, *modifiers.values(), *waiting, _YES, REASON, WHAT_IF, HELP)
-    return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, SUBJECTS[word].help)
+    subject = find_subject(word)
+    assert subject is not None
+    return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, subject.help)
 
 
 def _with_seconds(declared: OptionSpec) -> OptionSpec:

@@ -23,7 +23,7 @@ from cluster_cli.cluster_exe.properties import with_files_read
 from cluster_cli.cluster_exe.spec import Invocation
 from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
-from cluster_cli.commands import DERIVED
+from cluster_cli.commands import is_derived
 from cluster_cli.commands.services import running
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render
@@ -125,16 +125,15 @@ def execute(
 
 def _parsed(args: tuple[str, ...], socket_path: str | None) -> Invocation:
     """Parse a line. The word of a derived object is the name of a cluster only if that cluster exists."""
-    derived = any(word.casefold() in DERIVED for word in args[:2])
     try:
         invocation = parse(args)
     except SyntaxProblem:
-        if not derived:
+        if not any(is_derived(word.casefold()) for word in args[:2]):
             raise
         return parse(args, derived=True)
-    is_keyword = (
-        args[1:] and args[0].casefold() in DERIVED and not invocation.has("ipaddress") and not invocation.has("nodes")
-    )
+    names_cluster = args[1:] and invocation.cluster == args[0]
+    creates_cluster = invocation.has("ipaddress") or invocation.has("nodes")
+    is_keyword = names_cluster and not creates_cluster and is_derived(args[0].casefold())
     return parse(args, derived=True) if is_keyword and not is_cluster(args[0], socket_path) else invocation
 
 

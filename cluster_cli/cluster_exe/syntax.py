@@ -24,7 +24,7 @@ from cluster_cli.cluster_exe import modifiers
 from cluster_cli.cluster_exe.objects import LATER_OBJECTS, OBJECT_KEYWORDS, OBJECTS
 from cluster_cli.cluster_exe.objects.cluster import CLUSTER
 from cluster_cli.cluster_exe.spec import Argument, Invocation, ObjectSpec, Option, OptionSpec
-from cluster_cli.commands import DERIVED, SUBJECTS
+from cluster_cli.commands import DERIVED, SUBJECTS, installed_subjects, is_derived
 from cluster_cli.inputs.lists import split_list
 
 
@@ -203,7 +203,7 @@ def _take_cluster(rest: list[str]) -> str | None:
 
 
 def _take_object(rest: list[str], derived: bool) -> ObjectSpec | None:
-    if derived and rest and rest[0].casefold() in DERIVED:
+    if derived and rest and is_derived(rest[0].casefold()):
         from cluster_cli.cluster_exe.derived import object_of
 
         return object_of(rest.pop(0).casefold())
@@ -432,6 +432,7 @@ def usage(spec: ObjectSpec | None, only: Sequence[str] = ()) -> str:
         ]
         lines += [f"  {', '.join((one.name, *one.aliases)):<34} {one.help}" for one in OBJECTS.values()]
         lines += [f"  {word:<34} {SUBJECTS[word].help}" for word in DERIVED]
+        lines += [f"  {word:<34} {subject.help}" for word, subject in installed_subjects().items()]
         lines += [
             "",
             "Options may be written /option, -option or --option. With every command: --output json|yaml, --socket "

@@ -8,6 +8,8 @@ from __future__ import annotations
 import importlib
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from clussvc.resources.types.manifests import BUILT_IN, Manifest
+
 
 class Subject(NamedTuple):
     """The first word of commands."""
@@ -17,6 +19,10 @@ class Subject(NamedTuple):
     help: str
     default_verb: str = ""
     """The command that runs if no verb follows."""
+
+
+def _subject_of(manifest: Manifest) -> Subject:
+    return Subject(f"{manifest.package}.commands", manifest.help)
 
 
 SECTIONS: Final = {
@@ -54,17 +60,7 @@ SECTIONS: Final = {
         "type": Subject("services.types", "Show, register and test resource types."),
         "rename": Subject("nodes.cluster", "Rename the cluster."),
     },
-    "Databases and storage": {
-        "postgresql": Subject(
-            "clussvc.resources.types.postgresql.commands.subject", "Back up, restore and upgrade replicated PostgreSQL."
-        ),
-        "mirror": Subject(
-            "clussvc.resources.types.mirror.commands.mirror", "Mirror a local disk between two nodes (DRBD)."
-        ),
-        "file-server": Subject(
-            "clussvc.resources.types.shares.commands.file_server", "Join file servers to Active Directory."
-        ),
-    },
+    "Databases and storage": {manifest.word: _subject_of(manifest) for manifest in BUILT_IN},
     "Maintenance": {
         "maintenance": Subject("services.maintenance", "Suspend automatic restarts and failovers."),
         "operation": Subject(
@@ -95,12 +91,36 @@ SECTIONS: Final = {
 
 SUBJECTS: Final = {word: subject for section in SECTIONS.values() for word, subject in section.items()}
 
-DERIVED: Final = ("deploy", "postgresql", "operation", "api", "token", "patch")
-"""The subjects whose cluster.exe form is derived from their declarations."""
+_WITH_OWN_GRAMMAR: Final = ("mirror", "file-server")
+"""The packages whose cluster.exe form was released before it could be derived."""
+_PACKAGES: Final = tuple(manifest.word for manifest in BUILT_IN if manifest.word not in _WITH_OWN_GRAMMAR)
+DERIVED: Final = ("deploy", *_PACKAGES, "operation", "api", "token", "patch")
+"""The subjects of this release whose cluster.exe form is derived from their declarations."""
+
+
+def installed_subjects() -> dict[str, Subject]:
+    """Return the subjects of installed packages. This searches the file system, but imports none of them."""
+    from clussvc.packages import discovery
+
+    offered = (one for one in discovery.installed() if one.problem or discovery.has_part(one, "commands"))
+    return {manifest.word: _subject_of(manifest) for manifest in offered if manifest.word not in SUBJECTS}
+
+
+def find_subject(word: str) -> Subject | None:
+    """Return the subject with that word, of this release or of an installed package."""
+    if word in SUBJECTS or not word[:1].islower():
+        return SUBJECTS.get(word)
+    return installed_subjects().get(word)
+
+
+def is_derived(word: str) -> bool:
+    """Return whether the word is a subject whose cluster.exe form is derived."""
+    return word in DERIVED or (word not in SUBJECTS and find_subject(word) is not None)
+
 
 if TYPE_CHECKING:
-    from clussvc.resources.types.mirror.commands import mirror as mirror
-    from clussvc.resources.types.shares.commands import file_server as file_server
+    from clussvc.resources.types.mirror import commands as mirror_commands
+    from clussvc.resources.types.shares import commands as file_server_commands
     from cluster_cli.commands import common as common
     from cluster_cli.commands import properties as properties
     from cluster_cli.commands import secret_values as secret_values
@@ -129,6 +149,9 @@ if TYPE_CHECKING:
     from cluster_cli.commands.services import resource as resource
     from cluster_cli.commands.services import restart as restart
     from cluster_cli.commands.services import types as types
+
+    mirror = mirror_commands
+    file_server = file_server_commands
 else:
     _PATHS = (
         *(subject.module for subject in SUBJECTS.values()),
@@ -142,5 +165,7 @@ else:
         """Import a module by its last name, so that the cluster.exe grammar can refer to ``commands.group``."""
         if name.startswith("__"):
             raise AttributeError(name)
+        if name.replace("_", "-") in _WITH_OWN_GRAMMAR:
+            return importlib.import_module(SUBJECTS[name.replace("_", "-")].module)
         path = next((path for path in _PATHS if path.endswith(f".{name}")), name)
-        return importlib.import_module(path if path.startswith("clussvc.") else f"{__name__}.{path}")
+        return importlib.import_module(f"{__name__}.{path}")

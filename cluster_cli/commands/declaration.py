@@ -9,7 +9,7 @@ A command is a typed function that takes a session, sends requests of :mod:`clus
         '''Move a group.'''
 
 The declaration is the command's entry in the Linux style, from which its help, its completion and its form in the web
-console follow. Its first word needs a line in ``SECTIONS``. For an object of :mod:`cluster_cli.cluster_exe.objects`,
+console follow. Its first word is in ``SECTIONS``. For an object of :mod:`cluster_cli.cluster_exe.objects`,
 one option there calls the same function. Other subjects get their cluster.exe form from :mod:`.cluster_exe.derived`.
 """
 
@@ -19,7 +19,7 @@ import importlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, Literal, NamedTuple, TypeVar
 
-from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands import SUBJECTS, find_subject
 from cluster_cli.commands.kinds import Word
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
@@ -130,15 +130,37 @@ def together(*parameters: Parameter) -> Callable[[Function], Function]:
 
 
 def commands_of(word: str) -> dict[tuple[str, ...], Command]:
-    """Return the commands with that first word, in the order of their declaration."""
-    if word not in SUBJECTS:
+    """Return the commands with that first word, in the order of their declaration.
+
+    Raises ClusterError(``plugin-broken``) for an installed package that cannot be imported.
+    """
+    subject = find_subject(word)
+    if subject is None:
         return {}
-    module = SUBJECTS[word].module
-    importlib.import_module(module if module.startswith("clussvc.") else f"cluster_cli.commands.{module}")
+    if word in SUBJECTS:
+        is_absolute = subject.module.startswith("clussvc.")
+        importlib.import_module(subject.module if is_absolute else f"{__package__}.{subject.module}")
+    else:
+        _import_installed(word, subject.module)
     return {path: command for path, command in _DECLARED.items() if path[0] == word}
 
 
+def _import_installed(word: str, module: str) -> None:
+    from clussvc.packages.discovery import broken, manifest_of
+
+    manifest = manifest_of(word)
+    assert manifest is not None
+    if manifest.problem:
+        raise broken(manifest, manifest.problem)
+    try:
+        importlib.import_module(module)
+    except (Exception, SystemExit) as error:
+        raise broken(manifest, f"cannot import {module}: {type(error).__name__}: {error}") from error
+    if not any(path[0] == word for path in _DECLARED):
+        raise broken(manifest, f"declares no command that begins with {word!r}")
+
+
 def all_commands() -> Iterator[Command]:
-    """Yield every command, in the order of the help."""
+    """Yield every command of this release, in the order of the help."""
     for word in SUBJECTS:
         yield from commands_of(word).values()

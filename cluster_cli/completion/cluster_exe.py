@@ -6,10 +6,12 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from cluster_cli.cluster_exe.derived import object_of
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS, OBJECTS
 from cluster_cli.cluster_exe.objects.cluster import CLUSTER
 from cluster_cli.cluster_exe.spec import Argument, ObjectSpec, OptionSpec
 from cluster_cli.cluster_exe.syntax import is_option
+from cluster_cli.commands import is_derived
 from cluster_cli.completion.names import FileNames, Names, assignments
 
 _NAMED_AFTER: Final = {"explain": "object", "validate": "group", "stress": "group", "import": "file"}
@@ -22,6 +24,8 @@ def candidates(before: Sequence[str], prefix: str, names: Names) -> list[str]:
     """Return the words that can follow these. Raises FileNames."""
     at = next((at for at, word in enumerate(before[:2]) if word.casefold() in OBJECT_KEYWORDS), None)
     spec, words = (CLUSTER, before) if at is None else (OBJECT_KEYWORDS[before[at].casefold()], before[at + 1 :])
+    if before and is_derived(before[0]):
+        at, spec, words = 0, object_of(before[0]), before[1:]
     if at and not is_option(before[0]):
         names.target = before[0]
     given = [(spec.option(found[2]), found) for word in words if is_option(word) and (found := _OPTION.match(word))]

@@ -9,7 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import connect
 from cluster_cli.commands.diagnosis import validate
-from cluster_cli.console import commands, fields, log_search, nlb_control
+from cluster_cli.console import commands, details, fields, log_search, nlb_control
 from cluster_cli.console.session import PageSession, unknown_request
 from cluster_cli.output import drawings
 from cluster_cli.session import Session
@@ -43,6 +43,8 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return commands.run(session, request)
             case {"fields": [str(kind), *name]}:
                 return fields.describe(session, kind, *name)
+            case {"details": [str(kind), str(name), list(types)]}:
+                return details.describe(session, kind, name, [*map(str, types)])
             case {"group": str(name)}:
                 return _group(session, name)
             case {"drawing": "disks"}:

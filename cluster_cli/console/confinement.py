@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TextIO
 
+from clussvc.packages import discovery
 from cluster_cli import templates
 from cluster_cli.session import CommandFailed
 
@@ -29,6 +30,7 @@ _ON_ONE_FILE: Final = ("open", "os.listdir", "os.scandir", "os.mkdir", "os.remov
 class _Reach(NamedTuple):
     socket_path: str
     directory: Path | None
+    readable: tuple[Path, ...]
 
 
 class _Thread(threading.local):
@@ -54,7 +56,8 @@ def take_standard_streams() -> tuple[TextIO, TextIO]:
 def confined(socket_path: str, directory: Path | None) -> Iterator[None]:
     """Let this thread only connect to the service, use the files in ``directory``, and read our code and templates."""
     _install_hook()
-    _thread.reach = _Reach(socket_path, directory)
+    packages = [discovery.directory_of(one) for one in discovery.manifests(fresh=True) if not one.problem]
+    _thread.reach = _Reach(socket_path, directory, (_PACKAGE, templates.ADDED, *packages))
     try:
         yield
     finally:
@@ -95,7 +98,7 @@ def _is_allowed(reach: _Reach, event: str, arguments: tuple[Any, ...]) -> bool:
     if isinstance(file, int):  # The descriptor of a file that was checked when it was opened.
         return file > 2
     reads = event == "os.scandir" or (event == "open" and arguments[2] & os.O_ACCMODE == os.O_RDONLY)
-    is_public = _is_in(file, _PACKAGE) or _is_in(file, templates.ADDED)
+    is_public = any(_is_in(file, directory) for directory in reach.readable)
     return _is_in(file, reach.directory) or (reads and is_public)
 
 

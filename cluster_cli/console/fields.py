@@ -16,6 +16,7 @@ from clussvc.model.properties import DWORD_MAX, PROPERTIES, PropertyDef
 from clussvc.model.security.secrets import looks_secret
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import FILE_LISTS
+from clussvc.packages import discovery
 from cluster_cli import templates
 from cluster_cli.session import Session
 
@@ -99,11 +100,16 @@ class Field:
 
 
 def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]]:
-    """Return all templates (``kind`` "template"), the fields of the resource type ``name`` ("type"), or the fields of
-    the common properties of a kind of object.
+    """Return all templates (``kind`` "template"), all resource types ("types"), the fields of the type ``name``
+    ("type"), or the fields of the common properties of a kind of object.
     """
     if kind == "template":
-        return [_template(each) for each in templates.current_templates()]
+        discovery.installed(fresh=True)
+        offered = {template.name: template for template in templates.current_templates()}
+        return [_template(offered[name]) for name in dict.fromkeys((*templates.FIRST, *offered)) if name in offered]
+    if kind == "types":
+        types = session.call(api.resource_type.types())
+        return [{**declared, "proposed": declared["name"] == templates.FIRST_TYPE} for declared in types]
     if kind == "type":
         (declaration,) = session.call(api.resource_type.types(name))
         return [asdict(private_field(each)) for each in declaration["private"]]

@@ -15,11 +15,12 @@ import falcon
 from clussvc.admin.client import CommandRefused
 from clussvc.http_server import Request, Response
 from clussvc.model.errors import ClusterError
+from clussvc.packages import discovery
 from cluster_cli.console.slots import Slots
 from cluster_cli.http_api import events, openapi, wsgi
 from cluster_cli.http_api.callers import Client, Service
 from cluster_cli.http_api.errors import STATUSES, ApiError, bad_argument, from_service
-from cluster_cli.http_api.routes import Arguments, Route, routes
+from cluster_cli.http_api.routes import BASE, Arguments, Route, find_route, routes
 from cluster_cli.session import CommandFailed
 
 KEY_IGNORED: Final = "This request is not a change, so its Idempotency-Key was ignored. Repeating it runs it again."
@@ -88,11 +89,30 @@ def http_api(socket_path: str, cluster_id: str) -> Callable[[Request], Response]
     for route in routes().values():
         resource = QueryResource if route.allows_get else RequestResource
         application.add_route(route.path, resource(route, service, slots))
+    application.add_sink(functools.partial(_serve_package, service, slots), f"{BASE}/")
     application.add_route(events.PATH, events.EventStream(service))
     application.add_route(openapi.PATH, DocumentResource(service))
     application.add_error_handler(Exception, _send_error)
     application.add_error_handler(falcon.HTTPError, _send_error)
     return functools.partial(wsgi.respond, application)
+
+
+def _serve_package(
+    service: Service, slots: Slots, request: falcon.Request, response: falcon.Response, **_: object
+) -> None:
+    """Serve a route of an installed package, whose code is loaded for its first authenticated request."""
+    prefix = request.path.removeprefix(f"{BASE}/").partition("/")[0]
+    if not any(manifest.word.replace("-", "_") == prefix for manifest in discovery.installed(fresh=True)):
+        raise falcon.HTTPRouteNotFound
+    service.authenticate(request)
+    route = find_route(request.path.removeprefix(f"{BASE}/"))
+    if route is None:
+        raise falcon.HTTPRouteNotFound
+    resource = QueryResource(route, service, slots)
+    responders = {"POST": resource.on_post} | ({"GET": resource.on_get} if route.allows_get else {})
+    if request.method not in responders:
+        raise falcon.HTTPMethodNotAllowed(responders)
+    responders[request.method](request, response)
 
 
 def _request_id(key: str) -> str:

@@ -3,22 +3,29 @@
 from __future__ import annotations
 
 import functools
+import json
+import logging
 import re
 from typing import Any, Final
 
 import msgspec
 
 from clussvc import __version__
+from clussvc.packages import discovery
 from cluster_cli.http_api import events
 from cluster_cli.http_api.errors import STATUSES, Error
-from cluster_cli.http_api.routes import BASE, Route, routes
+from cluster_cli.http_api.routes import BASE, Route, package_routes, routes
 
 PATH: Final = f"{BASE}/openapi.json"
 KEY_HEADER: Final = "Idempotency-Key"
 KEY_PATTERN: Final = r'^(?:[!#-~]{8,64}|"[!#-~]{8,64}")$'
 """The draft standard puts the key in quotes, and most clients do not."""
 
+LOAD_WAIT_S: Final = 3.0
+
 Schema = dict[str, Any]
+
+log = logging.getLogger(__name__)
 
 _ERRORS: Final = {status: {"$ref": "#/components/responses/Error"} for status in (*map(str, STATUSES), "default")}
 _KEY_PARAMETER: Final = {
@@ -33,10 +40,22 @@ _STREAM: Final = (
 )
 
 
-@functools.cache
 def document() -> Schema:
-    """Return the document."""
-    served = list(routes().values())
+    """Return the document. It leaves out the packages that are broken, or that do not load within a moment."""
+    served = tuple(routes().values())
+    for manifest in discovery.installed(fresh=True):
+        try:
+            added = tuple(package_routes(manifest, LOAD_WAIT_S).values())
+            json.dumps(_document(added))
+        except Exception as error:  # noqa: BLE001 -- such as a result type without a schema
+            log.warning("The OpenAPI document lacks the plug-in %s: %s", manifest.word, error)
+            continue
+        served += added
+    return _document(served)
+
+
+@functools.lru_cache(maxsize=16)
+def _document(served: tuple[Route, ...]) -> Schema:
     types = [Error, events.StreamParameters, *(route.body for route in served), *map(_answer_type, served)]
     _, schemas = msgspec.json.schema_components(types, ref_template="#/components/schemas/{name}")
     paths = {route.path: _path_item(route, schemas) for route in served}

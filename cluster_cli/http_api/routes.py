@@ -21,11 +21,13 @@ from typing import Annotated, Any, Final, NamedTuple, Union, get_args, get_origi
 import msgspec
 
 from clussvc import api
-from clussvc.api.requests import Change, ChangeType, Declaration, QueryType, Start, StartType
+from clussvc.api.requests import DECLARED, MODULES, Change, ChangeType, Declaration, QueryType, Start, StartType
 from clussvc.api.support.arguments import Assigned, from_document
 from clussvc.api.support.signatures import type_hints
 from clussvc.model.messages import Message, encodable
 from clussvc.model.user_input.units import FLAGS
+from clussvc.packages import discovery, guard
+from clussvc.resources.types.manifests import BUILT_IN, Manifest
 from cluster_cli.http_api.errors import bad_argument
 
 BASE: Final = "/api/v1"
@@ -67,9 +69,9 @@ class Arguments(NamedTuple):
 class Route:
     """One request as the HTTP API serves it."""
 
-    def __init__(self, declaration: Declaration) -> None:
+    def __init__(self, declaration: Declaration, prefix: str) -> None:
         self.declaration = declaration
-        self.name = f"{declaration.function.__module__.rpartition('.')[2]}/{declaration.method}"
+        self.name = f"{prefix.replace('-', '_')}/{declaration.method}"
         self.path = f"{BASE}/{self.name}"
         self.takes_request_id = not isinstance(declaration, QueryType)
         self.hints = type_hints(declaration)
@@ -170,9 +172,36 @@ class Route:
 
 @functools.cache
 def routes() -> dict[str, Route]:
-    """Return the served requests by name, such as ``group/move``."""
-    served = (Route(declaration) for declaration in api.declarations() if declaration.nature != "console")
+    """Return the served requests of this release by name, such as ``group/move``."""
+    prefixes = {name: module.removeprefix(".") for name, module in MODULES.items()}
+    prefixes |= {manifest.object: manifest.word for manifest in BUILT_IN}
+    served = (Route(one, prefixes[one.object]) for one in api.declarations() if one.nature != "console")
     return {route.name: route for route in served}
+
+
+def package_routes(manifest: Manifest, wait_s: float | None = None) -> dict[str, Route]:
+    """Return the served requests of an installed package. Raises ClusterError if it is broken."""
+    if manifest.object or manifest.problem:
+        guard.load(manifest, f"{manifest.package}.requests", wait_s=wait_s)
+    declared = [one for one in DECLARED.get(manifest.object, {}).values() if one.nature != "console"]
+    try:
+        served = [_package_route(declaration, manifest.word) for declaration in declared]
+    except Exception as error:
+        raise discovery.broken(manifest, f"has a request with an unusable type: {error}") from error
+    return {route.name: route for route in served if route.name not in routes()}
+
+
+_package_route = functools.cache(Route)
+
+
+def find_route(name: str) -> Route | None:
+    """Return the route with that name, of this release or of an installed package. Raises ClusterError."""
+    if name in routes():
+        return routes()[name]
+    for manifest in discovery.installed(fresh=True):
+        if name.startswith(f"{manifest.word.replace('-', '_')}/"):
+            return package_routes(manifest).get(name)
+    return None
 
 
 def converted(given: object, kind: Any, where: str, *, strict: bool) -> Any:
@@ -268,14 +297,14 @@ def _assignment(name: str, value: object, *, private: bool) -> Any:
 
 
 def _start(item: Mapping[str, Any]) -> list[Any]:
-    route = routes().get(item["request"])
+    route = find_route(item["request"])
     if route is None or not isinstance(route.declaration, StartType):
         raise bad_argument("'request' must be the route that starts an operation, such as group/rolling_restart.")
     return route.batch_item(item["arguments"])
 
 
 def _change(item: Mapping[str, Any], position: int) -> list[Any]:
-    route = routes().get(item["request"])
+    route = find_route(item["request"])
     if route is None or not isinstance(route.declaration, ChangeType):
         raise bad_argument(f"Change {position}: 'request' must be the route of a change, such as group/create.")
     return route.batch_item(item["arguments"])

@@ -2,10 +2,10 @@
 
 An example is ``cluster group SQL /create /template:postgresql address=... disk=...``.
 
-A template is a TOML file in this directory, or in ``/etc/clussvc/templates`` on the machine where the command runs; the
-latter override shipped ones with the same name. It declares the values that it takes and the resources to create from
-them. ``application.toml`` documents the format. This module does not contact the cluster; its result is a list of
-changes, which are made atomically.
+A template is a TOML file in this directory, in ``templates/`` of a package, or in ``/etc/clussvc/templates`` on the
+machine where the command runs; the last override others with the same name. It declares the values that it takes and
+the resources to create from them. ``application.toml`` documents the format. This module does not contact the cluster;
+its result is a list of changes, which are made atomically.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import itertools
 import re
 import secrets
 import tomllib
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -29,6 +29,7 @@ from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.mirrors import PHYSICAL_DISK
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import ADDRESS_KIND
+from clussvc.packages.discovery import directory_of, manifests
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.session import CommandFailed
 
@@ -40,6 +41,10 @@ SCRIPTS: Final = (
     else SHIPPED.parents[1] / "resource_scripts"
 )
 ADDED: Final = Path("/etc/clussvc/templates")
+FIRST: Final = ("systemd-unit", "application", "postgresql-ha")
+"""The templates that the console offers first."""
+FIRST_TYPE: Final = "Generic Service"
+"""The type that the console proposes for a new resource."""
 _MIRROR_VALUES: Final = {
     "mirror": {"default": "", "help": "in place of disk: a blank local disk of two nodes to mirror, such as /dev/sdb"},
     "mirror_network": {"default": "", "help": "with mirror: the network of the replication link, such as 10.0.1.0/24"},
@@ -246,18 +251,31 @@ def find(name: str) -> Template:
     return _read(paths[name.casefold()])
 
 
-def all_templates() -> Iterator[Template]:
-    """Yield all templates, sorted by name."""
-    return (_read(path) for _, path in sorted(_paths().items()))
+def all_templates(skipped: Callable[[str], None] = lambda _: None) -> Iterator[Template]:
+    """Yield all templates, sorted by name. ``skipped`` gets the error of each broken template of a package."""
+    for _, path in sorted(_paths().items()):
+        try:
+            yield _read(path)
+        except CommandFailed as failed:
+            if path.parent in (SHIPPED, ADDED):
+                raise
+            skipped(failed.message)
 
 
-def current_templates() -> list[Template]:
+def current_templates(skipped: Callable[[str], None] = lambda _: None) -> list[Template]:
     """Return the templates to offer: all except those that another has replaced."""
-    return [each for each in all_templates() if not each.replaced_by]
+    return [template for template in all_templates(skipped) if not template.replaced_by]
+
+
+def _package_directories() -> list[Path]:
+    """Return the template directories of packages. Those of this release come last, so that no other replaces them."""
+    return [directory_of(manifest) / "templates" for manifest in reversed(manifests()) if not manifest.problem]
 
 
 def _paths() -> dict[str, Path]:
-    return {path.stem.casefold(): path for directory in (SHIPPED, ADDED) for path in sorted(directory.glob("*.toml"))}
+    shipped = (path for directory in (*_package_directories(), SHIPPED) for path in directory.glob("*.toml"))
+    paths = (*sorted(shipped, key=lambda path: path.name.casefold()), *sorted(ADDED.glob("*.toml")))
+    return {path.stem.casefold(): path for path in paths}
 
 
 def _read(path: Path) -> Template:

@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.user_input.spelling import closest_name
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
-from cluster_cli.commands import SUBJECTS
+from cluster_cli.commands import SUBJECTS, find_subject
 from cluster_cli.commands.declaration import commands_of
 
 _SUBJECTS: Final = {
@@ -120,7 +120,7 @@ def _with_own_verb(words: Sequence[str]) -> tuple[str, ...]:
 def subject_of(word: str) -> str:
     """Return the subject that a first word stands for, or an empty string."""
     subject = _SUBJECTS.get(word, word)
-    return subject if subject in SUBJECTS else ""
+    return subject if find_subject(subject) else ""
 
 
 def _verb(subject: str, word: str) -> str:

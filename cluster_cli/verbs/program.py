@@ -13,7 +13,7 @@ from clussvc.model.reports import Report
 from cluster_cli import streams
 from cluster_cli.cluster_exe import execution
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
-from cluster_cli.commands import DERIVED, SECTIONS, SUBJECTS, declaration
+from cluster_cli.commands import SECTIONS, SUBJECTS, declaration, find_subject, installed_subjects, is_derived
 from cluster_cli.commands.declaration import commands_of
 from cluster_cli.output import render
 from cluster_cli.session import UsageError
@@ -43,13 +43,15 @@ class _Root(click.Group):
     """The top level, which imports no command for its help."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(SUBJECTS)
+        return [*SUBJECTS, *installed_subjects()]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         return top_command(cmd_name)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for title, subjects in SECTIONS.items():
+        for title, subjects in {**SECTIONS, "Plug-ins": installed_subjects()}.items():
+            if not subjects:
+                continue
             with formatter.section(title):
                 formatter.write_dl([(f"{word:<15}", subject.help) for word, subject in subjects.items()])
 
@@ -62,7 +64,8 @@ class _Subject(click.Group):
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         super().format_options(ctx, formatter)
-        if verb := SUBJECTS[self.name or ""].default_verb:
+        subject = find_subject(self.name or "")
+        if verb := subject and subject.default_verb:
             records = (
                 option.get_help_record(ctx) for option in self.commands[verb].params if isinstance(option, click.Option)
             )
@@ -79,7 +82,8 @@ def top_command(word: str) -> click.Command | None:
     declared = commands_of(subject)
     if (subject,) in declared:
         return Parser(declared[subject,])
-    return _Subject(subject, [*map(Parser, declared.values())], help=SUBJECTS[subject].help) if subject else None
+    known = find_subject(subject)
+    return _Subject(subject, [*map(Parser, declared.values())], help=known.help) if known else None
 
 
 class Line(NamedTuple):
@@ -147,7 +151,7 @@ def has_slash_option(line: Line, words: Sequence[str], *, partial: bool = False)
     spec = OBJECT_KEYWORDS.get(line.path[0]) if line.path else None
     if spec is None:
         return len(line.path) < 2 and any(
-            word.startswith("/") for word in words[: None if line.path and line.path[0] in DERIVED else 1]
+            word.startswith("/") for word in words[: None if line.path and is_derived(line.path[0]) else 1]
         )
     takes_paths = any(each.type.name == "file" for each in line.command.params if isinstance(each, click.Argument))
     return any(

@@ -413,6 +413,9 @@ class FakeAccess:
             raise ClusterError("balancer-not-here", f"{name!r} is not online on NODE1")
         return answer
 
+    def published_metrics(self):
+        return {}
+
     def connection_counts(self) -> tuple[()]:
         return ()
 

@@ -13,12 +13,12 @@ from clussvc.diagnostics.status.report import group_report
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import NodeDown
 from clussvc.groups.replica_users import reads_delayed_replica
-from clussvc.metrics.database_health import database_health
-from clussvc.metrics.databases import database_families
 from clussvc.metrics.replication import replication_families
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import HealthFault, ResourceState
 from clussvc.model.view import Channel, DisksView, LinkFault
+from clussvc.resources.types.postgresql.exporter import metrics as database_families
+from clussvc.resources.types.postgresql.exporter.health_check import database_health
 from cluster_cli.output.databases import summary
 from tests.cli.syntax.test_aliases import access, cluster  # noqa: F401
 from tests.unit.diagnostics.samples import ISOLATED, MEMBER, after

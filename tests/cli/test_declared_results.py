@@ -29,6 +29,7 @@ OPEN_RESULTS = {
     "Configuration.export": "a configuration document",
     "Configuration.schema": "a JSON Schema",
     **dict.fromkeys(("PostgreSQL.start_job", "PostgreSQL.job", "FileServer.start_job", "FileServer.job"), "a job"),
+    **dict.fromkeys(("Resource.start_job", "Resource.job"), "a job"),
 }
 
 SETUP = """\
@@ -62,7 +63,7 @@ ARGUMENTS = {
         ("Resource.dependencies", "Resource.dependents", "Resource.owners", "Resource.checkpoints"), ("App",)
     ),
     **dict.fromkeys(("Insight.shutdown_check", "Upkeep.restart"), ("NODE2",)),
-    **dict.fromkeys(("PostgreSQL.job", "FileServer.job"), ("NODE1", "0" * 8)),
+    **dict.fromkeys(("PostgreSQL.job", "FileServer.job", "Resource.job"), ("NODE1", "0" * 8)),
     "Cluster.progress": ("group online", ["WEB"]),
     "Cluster.make_join_token": ("NODE4", 60),
     "Cluster.make_admin_certificate": ("alice", "operator"),
@@ -91,6 +92,8 @@ ARGUMENTS = {
     "Nlb.judge": ("FARM", "stop", "", "all"),
     "Nlb.port_status": ("FARM", "80"),
     "Nlb.explain": ("FARM", "tcp", "10.0.0.99:40001", "10.0.0.200:80"),
+    "Resource.start_job": ("Samba", "NODE1", "0" * 8, "check"),
+    "Resource.metrics": ("Samba",),
     "PostgreSQL.describe": ("SQL",),
     "PostgreSQL.start_job": ("SQL", "NODE1", "0" * 8, "backup.check", "{}"),
     "FileServer.start_job": ("Samba", "NODE1", "0" * 8, "check", "{}"),
@@ -226,7 +229,8 @@ import sys, cluster_cli.main, clussvc.admin.server, clussvc.admin.handlers.regis
 from clussvc.api import declarations
 from clussvc.api.support import signatures
 [registry.HANDLERS[each.object] and signatures.argument_types(each) for each in declarations()]
-print([name for name in sys.modules if name.startswith("clussvc.api.results.")])
+loaded = sys.modules.keys() - {"clussvc.api.results.operations"}  # Plug-ins name OperationRow.
+print([name for name in loaded if name.startswith("clussvc.api.results.")])
 """
 
     assert "[]\n" == subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout

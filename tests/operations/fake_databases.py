@@ -8,7 +8,7 @@ import collections
 import json
 from dataclasses import dataclass, field, replace
 
-from clussvc.model.resources.replicas import JOB_TOPIC
+from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.postgresql import requests as postgresql_requests
 from clussvc.resources.types.postgresql.commands.procedure import creation
@@ -75,7 +75,9 @@ class DatabaseScenario(Scenario):
             disk.data = Data("old")
         inquire, settle = self.access.inquire, self.access.settle
         self.access.inquire = lambda asked, nodes=(): (
-            {nodes[0]: self._answer(asked, nodes[0])} if asked.get("topic") == JOB_TOPIC else inquire(asked, nodes)
+            {nodes[0]: self._answer(asked, nodes[0])}
+            if asked.get("topic") == JOB_TOPICS["postgresql"]
+            else inquire(asked, nodes)
         )
         self.access.settle = lambda: (settle(), self._replicate())
         self._replicate()

@@ -3,7 +3,9 @@
 import json
 import os
 import signal
+import sys
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,7 +19,6 @@ from clussvc.admin.server import AdminServer
 from clussvc.api.requests import DECLARED, StartType
 from clussvc.configdb import rows
 from clussvc.model.operations import FINISHED_KEPT
-from clussvc.operations import kind, planning
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Kind, Plan, Step
 from clussvc.setup.recovery import _quiesced
@@ -60,10 +61,9 @@ def world(monkeypatch):
         return Plan(description=f"trial of {name}", steps=[(step.do, None) for step in steps])
 
     monkeypatch.setitem(DECLARED, "Group", {**DECLARED["Group"]})
-    world.trial = StartType("Group", trial, Role.ADMINISTRATOR, "", ("word",))
-    own, kind_of = Kind(world.trial, plan, steps, action("clean up")), kind.kind_of
-    for module in (kind, planning):
-        monkeypatch.setattr(module, "kind_of", lambda declared: own if declared is world.trial else kind_of(declared))
+    world.trial = StartType("Group", trial, Role.ADMINISTRATOR, "trial", ("word",))
+    kinds = SimpleNamespace(KINDS=[Kind(world.trial, plan, steps, action("clean up"))])
+    monkeypatch.setitem(sys.modules, world.trial.module, kinds)
     monkeypatch.setattr(HANDLERS["Group"], "trial", start_method(world.trial), raising=False)
     return world
 

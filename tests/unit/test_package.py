@@ -39,7 +39,7 @@ def test_wheel_contains_scripts_unit_and_manual(wheel):
         "resource_scripts/web_server.py",
         "cluster_cli/lab/demo.py",
         "clussvc/py.typed",
-        "cluster_cli/templates/postgresql.toml",
+        "clussvc/resources/types/postgresql/templates/postgresql.toml",
     ):
         assert wanted in names
     shared = {name.partition(".data/data/share/")[2] for name in names}

@@ -21,6 +21,7 @@ a read index. The permission check compares the caller's role with the one that 
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 import logging
@@ -28,7 +29,7 @@ import time
 import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Any, Concatenate, Final, ParamSpec, TypeVar, cast
+from typing import Any, ClassVar, Concatenate, Final, ParamSpec, TypeVar, cast
 
 import Pyro5.server
 import structlog
@@ -74,6 +75,7 @@ from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.text import sanitize
 from clussvc.ports import ClusterAccess
 from clussvc.resources.known_types import find_type, type_names
+from clussvc.resources.types.manifests import Manifest
 
 log = logging.getLogger(__name__)
 
@@ -188,7 +190,7 @@ def _attempt(
                 return {"ok": method(handler, request, arguments), "notes": []}
             if request in handler.config.recent:
                 return handler.answer(recent_refusal(handler.config, request))
-        result = method(handler, **arguments)
+        result = handler.invoke(lambda: method(handler, **arguments))
         if changes:
             return handler.answer(handler.execute(result, request))
         return {"ok": to_plain(result), "notes": dto.notes_of(handler.access.view(), handler.config)}
@@ -266,6 +268,9 @@ def is_locked_out(config: Config, caller: Caller) -> bool:
 class Handler:
     """Base class of the API objects. Holds the cluster access and the caller, and looks up names."""
 
+    manifest: ClassVar[Manifest | None] = None
+    """The package that the object belongs to."""
+
     def __init__(self, access: ClusterAccess, caller: Caller, kinds: Mapping[str, type[Handler]]) -> None:
         """``kinds`` has all handler classes by object name, for batches that span several objects."""
         self.access = access
@@ -288,6 +293,16 @@ class Handler:
         """The configuration as this node has applied it."""
         config = self.access.config()
         return without_printed_secrets(config, self.access.redactor()) if self._redacts_output else config
+
+    def invoke(self, method: Callable[[], R]) -> R:
+        """Run the method that handles a query or a change."""
+        return method()
+
+    def declaration(self, object_: str, method: str) -> Declaration | None:
+        """Return the declaration with these names, and load its package. Raises ClusterError if that is broken."""
+        with contextlib.suppress(KeyError):
+            self.kinds[object_]
+        return api.find(object_, method)
 
     def require(self, role: Role) -> None:
         """Refuse a caller that has a lower role or whose certificate, token or session is no longer valid."""
@@ -423,7 +438,7 @@ class Handler:
         """Return a change method of any object, bound to that access and this caller; None if there is no
         such method.
         """
-        if not isinstance(api.find(object_, method), ChangeType) or method in _BATCH_METHODS:
+        if not isinstance(self.declaration(object_, method), ChangeType) or method in _BATCH_METHODS:
             return None
         handler = self.kinds[object_](access, self.caller, self.kinds)
         handler.in_batch = True

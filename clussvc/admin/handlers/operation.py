@@ -6,14 +6,14 @@ The engine is imported on first use, so that an idle node does not load it.
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from clussvc import api
 from clussvc.admin.handlers.base import Exposed, Handler, Refused, answers, checked_arguments, makes, starts
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
-from clussvc.api.requests import Plain, Start, StartType, plain
+from clussvc.api.requests import Plain, R, Start, StartType, plain
 from clussvc.global_update.apply.operations import operation_not_found
 from clussvc.global_update.updates import CancelOperation, StartOperation, Update
 from clussvc.model.ids import RequestId
@@ -52,21 +52,15 @@ class OperationHandler(Handler):
 
     @answers(api.operation.preview)
     def preview(self, start: Start) -> OperationPreview:
-        from clussvc.admin.operations.in_service import HandlerConnection
         from clussvc.operations import planning
-        from clussvc.operations.cluster import Failed
 
-        declared = api.find(start.object, start.method)
+        declared = self.declaration(start.object, start.method)
         if not isinstance(declared, StartType):
             raise Refused(
                 bad_argument("{name} does not start an operation.", name=f"{start.object}.{start.method}"[:80])
             )
         arguments = plain(checked_arguments(declared, start.args, start.kwargs))
-        connection = HandlerConnection(self.access, self.caller, self.kinds)
-        try:
-            return planning.preview(connection, declared, arguments, connection.require_free)
-        except Failed as failed:
-            raise Refused(failed.report) from None
+        return _planned(self, declared, arguments, planning.preview)
 
     @makes(api.operation.cancel)
     def cancel(self, number: int) -> Update:
@@ -109,19 +103,31 @@ def _started_by(handler: Handler, request: RequestId) -> Operation | None:
 
 
 def _start(handler: Handler, declared: StartType[Any], request: RequestId, arguments: Plain) -> Report | None:
-    from clussvc.admin.operations.in_service import HandlerConnection
     from clussvc.operations import planning
     from clussvc.operations.arguments import redactor_of
-    from clussvc.operations.cluster import Failed
 
     if handler.config.level < OPERATIONS_LEVEL:
         return needs_level(OPERATIONS_LEVEL, handler.config.level)
-    connection = HandlerConnection(handler.access, handler.caller, handler.kinds)
     try:
-        operation = planning.new_operation(connection, declared, arguments, connection.require_free)
-    except Failed as failed:
-        return failed.report
+        operation = _planned(handler, declared, arguments, planning.new_operation)
+    except Refused as refused:
+        return refused.report
     assert handler.caller.role is not None
     author = replace(handler.author, why=redactor_of(declared, arguments).by_value(handler.reason))
     operation = replace(operation, request=request, author=author, role=handler.caller.role.word)
     return handler.access.execute(StartOperation(operation=operation), request=request, author=author)
+
+
+def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan: Callable[..., R]) -> R:
+    """Call a function of :mod:`clussvc.operations.planning`, under the guard of the kind's package. Raises Refused."""
+    from clussvc.admin.operations.in_service import HandlerConnection, load_kind
+    from clussvc.operations.cluster import Failed
+    from clussvc.packages import guard
+
+    manifest = load_kind(declared.name, handler.kinds)
+    may_start = handler.caller.role is not None and handler.caller.role >= declared.role
+    connection = HandlerConnection(handler.access, handler.caller, handler.kinds, runs_jobs=may_start)
+    try:
+        return guard.call(manifest, lambda: plan(connection, declared, arguments, connection.require_free))
+    except Failed as failed:
+        raise Refused(failed.report) from None

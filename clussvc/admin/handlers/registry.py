@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc import api
 from clussvc.admin.handlers.base import Handler
 from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.configuration import ConfigurationHandler
@@ -20,17 +19,51 @@ from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
 from clussvc.admin.handlers.operation import OperationHandler, start_method
+from clussvc.admin.handlers.package import PackageHandler
 from clussvc.admin.handlers.patch import PatchHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.roles import Caller
-from clussvc.api.requests import StartType
+from clussvc.api.requests import DECLARED, StartType
+from clussvc.packages import discovery
 from clussvc.ports import ClusterAccess
-from clussvc.resources.types.mirror.handler import MirrorHandler
-from clussvc.resources.types.postgresql.handler import PostgreSQLHandler
-from clussvc.resources.types.shares.handler import FileServerHandler
+from clussvc.resources.types.manifests import Manifest
 
-HANDLERS: Final[Mapping[str, type[Handler]]] = {
+
+class _HandlerClasses(dict[str, type[Handler]]):
+    """Loads the class of a package when it is first used. Raises KeyError, or ClusterError for a broken package."""
+
+    def __missing__(self, name: str) -> type[Handler]:
+        for manifest in discovery.manifests(fresh=True):
+            if name and manifest.object == name:
+                return self.setdefault(name, _with_starts(name, _class_of(manifest)))
+        raise KeyError(name)
+
+
+def _class_of(manifest: Manifest) -> type[Handler]:
+    from clussvc.packages import guard
+
+    guard.load(manifest, f"{manifest.package}.requests")
+    if manifest.object not in DECLARED:
+        raise discovery.broken(manifest, f"declares no request of the object {manifest.object}")
+    bases = [PackageHandler]
+    if discovery.has_part(manifest, "handler"):
+        module = guard.load(manifest, f"{manifest.package}.handler")
+        bases = [kind for kind in PackageHandler.__subclasses__() if vars(module).get(kind.__name__) is kind]
+    if len(bases) != 1:
+        raise discovery.broken(manifest, "needs exactly one subclass of PackageHandler in its module handler")
+    return type(f"{manifest.object}Handler", (*bases,), {"manifest": manifest})
+
+
+def _with_starts(name: str, kind: type[Handler]) -> type[Handler]:
+    """Add the methods that start operations."""
+    for declared in DECLARED[name].values():
+        if isinstance(declared, StartType):
+            setattr(kind, declared.method, start_method(declared))
+    return kind
+
+
+_OWN: Final[Mapping[str, type[Handler]]] = {
     "Cluster": ClusterHandler,
     "Node": NodeHandler,
     "Group": GroupHandler,
@@ -46,20 +79,14 @@ HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "HttpApi": HttpApiHandler,
     "Token": TokenHandler,
     "Nlb": NlbHandler,
-    "PostgreSQL": PostgreSQLHandler,
-    "Mirror": MirrorHandler,
-    "FileServer": FileServerHandler,
     "Deployment": DeploymentHandler,
     "Operation": OperationHandler,
     "Patch": PatchHandler,
 }
+HANDLERS: Final = _HandlerClasses({name: _with_starts(name, kind) for name, kind in _OWN.items()})
 """The handler classes, by Pyro5 object name."""
-
-for _declared in api.declarations():
-    if isinstance(_declared, StartType):
-        setattr(HANDLERS[_declared.object], _declared.method, start_method(_declared))
 
 
 def make_handlers(access: ClusterAccess, caller: Caller) -> dict[str, Handler]:
-    """Create the handlers for one connection."""
-    return {name: kind(access, caller, HANDLERS) for name, kind in HANDLERS.items()}
+    """Create the handlers for one connection, except those of packages."""
+    return {name: HANDLERS[name](access, caller, HANDLERS) for name in _OWN}

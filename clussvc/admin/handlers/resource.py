@@ -22,7 +22,8 @@ from clussvc.admin.checks.promotion import (
     with_best_placement,
 )
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
-from clussvc.admin.handlers.support import resource_logs
+from clussvc.admin.handlers.package import ask_job
+from clussvc.admin.handlers.support import jobs, resource_logs
 from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     common_rows,
@@ -34,9 +35,11 @@ from clussvc.admin.list_values import comma_notes
 from clussvc.admin.named_items import list_of
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto, instances
+from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.observed import observed
 from clussvc.global_update import updates
+from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
 from clussvc.model.config import Resource
@@ -44,6 +47,7 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.dependency_expression import parse_expression
+from clussvc.model.resources.figures import METRICS_TOPIC, running_on
 from clussvc.model.security.access_lists import SECURITY
 from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL
@@ -52,7 +56,7 @@ from clussvc.resources.known_types import is_disk
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import ResourceLogPage
-    from clussvc.api.results.objects import CheckpointRow, PropertyRow, ResourceRow
+    from clussvc.api.results.objects import CheckpointRow, MetricRow, PropertyRow, ResourceRow
 
 
 class ResourceHandler(Handler):
@@ -304,6 +308,24 @@ class ResourceHandler(Handler):
         if self.config.level >= FILES_LEVEL:
             preconditions = with_digests(preconditions)
         return updates.SetResourceProperties(resource=resource.id, private=changes, expected_private=preconditions)
+
+    @answers(api.resource.metrics)
+    def metrics(self, name: str) -> list[MetricRow]:
+        config, resource = self.config, self.resource(name)
+        members = resource_instances(config, resource) or [resource]
+        owners = ((running_on(config, member), member.id) for member in members)
+        running = {config.node_name(node): member for node, member in owners if node is not None}
+        replies = self.access.inquire({"topic": METRICS_TOPIC}, [*running]) if running else {}
+        samples = ((node, reply.get("samples", {}).get(running[node], ())) for node, reply in replies.items())
+        return [sample | {"node": node} for node, published in samples for sample in published]
+
+    @answers(api.resource.start_job)
+    def start_job(self, name: str, node: str, job_id: str, job: str, arguments: str = "{}") -> Plain:
+        return jobs.start_job(self, name, node, job_id, job, arguments)
+
+    @answers(api.resource.job)
+    def job(self, node: str, job_id: str, stop: bool = False) -> Plain:
+        return ask_job(self, node, job_id, stop=stop)
 
     def _check_addresses_and_names(self, resource: Resource, changes: Mapping[str, PropertyValue | None]) -> None:
         """Refuse an address, name or agent identity that conflicts with the configuration."""

@@ -5,21 +5,25 @@ from __future__ import annotations
 import logging
 import os
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, cast
 
+from clussvc import api
 from clussvc.admin import chunking
-from clussvc.admin.roles import Caller, find_role
-from clussvc.api.requests import Change, Query, R, plain
+from clussvc.admin.roles import Caller, Role, find_role
+from clussvc.api.requests import Change, Query, R, StartType, plain
 from clussvc.global_update.apply.operations import lock_refusal
 from clussvc.global_update.updates import Batch, SaveOperation, Update
+from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import CANCELLED, SUPERSEDED, Lock, Operation, Progress, find_operation
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
 from clussvc.operations.cluster import Cancelled, Failed, Interrupted
 from clussvc.operations.runner import run_to_end
+from clussvc.packages import guard
 from clussvc.ports import ClusterAccess
+from clussvc.resources.types.manifests import Manifest
 
 if TYPE_CHECKING:
     from clussvc.admin.handlers.base import Handler
@@ -28,13 +32,34 @@ log = logging.getLogger(__name__)
 
 _UNDECIDED = (SUPERSEDED, "no-quorum", "outcome-unknown")
 """Refusals that say nothing about the change itself. The step is run again, by whoever claims the operation next."""
+_JOB_REQUESTS = (api.resource.start_job.name, api.resource.job.name)
+
+
+def load_kind(name: str, handlers: Mapping[str, type[Handler]]) -> Manifest | None:
+    """Load the code of a kind of operation, and return its package. Raises ClusterError if that is unusable."""
+    object_, _, method = name.partition(".")
+    try:
+        manifest = handlers[object_].manifest
+    except KeyError:
+        message = f"No plug-in provides {object_}. Install its package on every node, and repeat the command."
+        raise ClusterError("plugin-missing", message) from None
+    declared = api.find(object_, method)
+    if manifest is not None and isinstance(declared, StartType):
+        guard.load(manifest, declared.module)
+    return manifest
 
 
 class HandlerConnection:
     """Sends requests to handlers in this process, with the caller's name and role."""
 
-    def __init__(self, access: ClusterAccess, caller: Caller, handlers: Mapping[str, type[Handler]]) -> None:
+    def __init__(
+        self, access: ClusterAccess, caller: Caller, handlers: Mapping[str, type[Handler]], *, runs_jobs: bool = False
+    ) -> None:
+        """``runs_jobs`` is for code whose own request has passed its role check. It may run jobs with any role."""
         self._access, self._caller, self._handlers = access, caller, handlers
+        self._job_caller = (
+            Caller(who=caller.who, role=Role.ADMINISTRATOR, address=caller.address) if runs_jobs else caller
+        )
 
     def call(self, query: Query[R]) -> R:
         """Run a query. Raises Failed."""
@@ -46,7 +71,8 @@ class HandlerConnection:
 
     def sleep(self, seconds: float) -> None:
         """Pause."""
-        time.sleep(seconds)
+        with guard.waiting():
+            time.sleep(seconds)
 
     def new_id(self) -> str:
         """Return 24 random hexadecimal digits."""
@@ -58,10 +84,12 @@ class HandlerConnection:
             raise Failed(refusal.status, refusal.message, refusal.code)
 
     def _invoke(self, request: Query[Any] | Change, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
-        handler = self._handlers[request.object](self._access, self._caller, self._handlers)
-        method = getattr(handler, request.method)
-        answer = method(*plain(args), **plain(kwargs))
-        answer = chunking.completed(lambda args, kwargs: method(*args, **kwargs), answer)
+        caller = self._job_caller if f"{request.object}.{request.method}" in _JOB_REQUESTS else self._caller
+        with guard.waiting():
+            handler = self._handlers[request.object](self._access, caller, self._handlers)
+            method = getattr(handler, request.method)
+            answer = method(*plain(args), **plain(kwargs))
+            answer = chunking.completed(lambda args, kwargs: method(*args, **kwargs), answer)
         if "report" in answer:
             report = Report.from_plain(answer["report"])
             raise Failed(report.status, report.message, report.code)
@@ -74,7 +102,7 @@ class ServiceDriver(HandlerConnection):
     def __init__(self, access: ClusterAccess, operation: Operation, handlers: Mapping[str, type[Handler]]) -> None:
         author, role = operation.author, find_role(operation.role)
         caller = Caller(who=author.who, role=role, address=author.place, operation=operation.number)
-        super().__init__(cast("ClusterAccess", _FencedAccess(access, self)), caller, handlers)
+        super().__init__(cast("ClusterAccess", _FencedAccess(access, self)), caller, handlers, runs_jobs=True)
         self._cluster, self._operation = access, operation
         self._next_progress: Progress | None = None
         """The progress to save with the change that a handler is making."""
@@ -85,7 +113,21 @@ class ServiceDriver(HandlerConnection):
 
     def run(self) -> None:
         """Run the claimed operation to its end. Raises Interrupted."""
-        run_to_end(self, lambda: log.exception("operation.defect in %s", self._operation.kind))
+        try:
+            manifest = load_kind(self._operation.kind, self._handlers)
+        except ClusterError as error:
+            node = self._cluster.config().node_name(self._cluster.node_id())
+            because = f"the coordinator {node} cannot run it. {error.message.rstrip('.')}"
+            self.commit(self._operation.abandoned(because, 0).progress)
+            return
+
+        def guarded(action: Callable[[], None]) -> None:
+            try:
+                guard.call(manifest, action)
+            except ClusterError as error:
+                raise Failed(1, error.message, error.code) from error
+
+        run_to_end(self, lambda: log.exception("operation.defect in %s", self._operation.kind), guarded)
 
     def record(self) -> Operation:
         """Return the current record. Raises Interrupted."""
@@ -125,7 +167,8 @@ class ServiceDriver(HandlerConnection):
     ) -> Report | None:
         save = SaveOperation(number=self._operation.number, version=self._operation.version, progress=progress)
         update = Batch(updates=(save, *updates), whole=True) if updates else save
-        refusal = self._cluster.execute(update, request=request, author=author)
+        with guard.waiting():
+            refusal = self._cluster.execute(update, request=request, author=author)
         if refusal is None:
             self._operation = self._operation.with_progress(progress, 0)
         elif refusal.code in _UNDECIDED:

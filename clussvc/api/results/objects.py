@@ -238,3 +238,12 @@ class FenceParameter(TypedDict):
 class FenceAgent(TypedDict):
     description: str
     parameters: list[FenceParameter]
+
+
+class MetricRow(TypedDict):
+    node: str
+    name: str
+    kind: str
+    help: str
+    labels: dict[str, str]
+    value: float

@@ -23,7 +23,7 @@ def argument_types(declaration: Declaration) -> dict[str, Any]:
 @functools.cache
 def type_hints(declaration: Declaration) -> dict[str, Any]:
     """Return the type of each argument, and that of the result as ``return``."""
-    return get_type_hints(declaration.function, localns=_result_types())
+    return get_type_hints(declaration.function, localns=_result_types() | declaration.function.__globals__)
 
 
 @functools.cache

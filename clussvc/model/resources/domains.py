@@ -12,7 +12,6 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import PropertyInfo
 
 FILE_SERVER: Final = "File Server"
-DOMAIN_JOB_TOPIC: Final = "domain job"
 KEYTAB: Final = "krb5.keytab"
 """The name of a joined server's keytab in its StateFolder."""
 COMPUTER_NAME_MAX: Final = 15

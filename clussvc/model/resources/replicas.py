@@ -9,7 +9,6 @@ from typing import Final
 
 PROMOTION_SCORE_MAX: Final = 2**63 - 1
 STATUS_TEXT_MAX: Final = 400
-JOB_TOPIC: Final = "database job"
 REPEATABLE_BACKUP_OPTIONS: Final = ("exclude", "annotation", "db-include", "db-exclude", "repo1-storage-tag")
 """The options of pgBackRest that may have several values."""
 NOT_STREAMING: Final = "is not streaming from the primary"

@@ -15,7 +15,7 @@ from clussvc.linux.syscalls import boottime_s
 from clussvc.model.config import Node
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.figures import FIGURES_AGE_MAX_MS, FIGURES_TOPIC, ClusterFigures
-from clussvc.resources.types.postgresql.monitoring.figure_files import Published, local_figures
+from clussvc.resources.sdk.figures import Published, local_figures
 
 REUSE_S: Final = 1.0
 """The shortest time between two queries of another node."""

@@ -11,6 +11,7 @@
   patch      see :mod:`clussvc.service.patching.jobs`
   samples    see :mod:`clussvc.service.workers.sampler`
   figures    see :mod:`clussvc.service.queries.figures`
+  metrics    the ``samples`` that resources have published
   clock      only ``ahead_ms``
   sessions   the console ``sessions``, or those that were closed because their id or name is ``end``
   nlb        the ``verdict`` or ``status`` of the NLB host; see :mod:`clussvc.nlb.host.claim_relay`
@@ -27,8 +28,8 @@
   history    ``entries`` of the event history ``after`` a cursor, up to the first gap
   =========  =========================================================================================================
 
-The quorum topics are in :mod:`clussvc.service.queries.quorum`, the jobs of PostgreSQL and of domains in
-:mod:`clussvc.service.queries.database_jobs`, and the logs of resources in :mod:`clussvc.service.queries.resource_logs`.
+The quorum topics are in :mod:`clussvc.service.queries.quorum`, the jobs of packages in
+:mod:`clussvc.service.queries.jobs`, and the logs of resources in :mod:`clussvc.service.queries.resource_logs`.
 
 Each reply has ``ahead_ms``, the offset of that node's clock from this one's. A failed query has ``silent``, the
 reason, and ``no_reply`` if the connection failed although the node's heartbeats arrive.
@@ -47,9 +48,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc import codec
+from clussvc.admin.handlers.package import JOB_TOPIC
+from clussvc.api.requests import plain
 from clussvc.comms.net_probe import probe_paths, start_echo
 from clussvc.comms.request import query_member
 from clussvc.comms.wire import FrameKind
+from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.eventlog.reading import read_log
@@ -65,12 +69,10 @@ from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.records import GAP
-from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.model.resources.failures import WAITING_FOR
-from clussvc.model.resources.figures import FIGURES_TOPIC
+from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
 from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
-from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel
@@ -79,8 +81,8 @@ from clussvc.resources.alternatives import idle_if_owned
 from clussvc.resources.checkpoints import PATHS_TOPIC
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
-from clussvc.service.queries.database_jobs import answer_job
 from clussvc.service.queries.figures import answer_figures
+from clussvc.service.queries.jobs import answer_job
 from clussvc.service.queries.mirror_disks import answer_mirror_disk
 from clussvc.service.queries.probes import answer_agents, answer_probes
 from clussvc.service.queries.suspension import answer_suspension
@@ -195,8 +197,11 @@ class NodeQueries:
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
             PATHS_TOPIC: lambda question: {"paths": archives.describe(question["paths"])},
             "suspension": lambda question: answer_suspension(self._access, self._inspector, question),
-            JOB_TOPIC: lambda question: answer_job(self._access, self._node_config.run, question),
-            DOMAIN_JOB_TOPIC: lambda question: answer_job(self._access, self._node_config.run, question),
+            **dict.fromkeys(
+                (JOB_TOPIC, *JOB_TOPICS.values()),
+                lambda question: answer_job(self._access, self._node_config.run, question),
+            ),
+            METRICS_TOPIC: lambda _: {"samples": plain(self._access.published_metrics())},
             FIGURES_TOPIC: lambda _: answer_figures(self._node_config.run),
             MIRROR_TOPIC: lambda question: answer_mirror_disk(self._node_config.addresses, question),
             "log": self._log,

@@ -49,7 +49,6 @@ def _properties(name: str, values: Values) -> list[Change]:
 
 
 def _resources(session: Session, name: str, template_name: str, given: Mapping[str, str]) -> list[Change]:
-    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
     from cluster_cli import templates
     from cluster_cli.templates import level_1
 
@@ -60,6 +59,10 @@ def _resources(session: Session, name: str, template_name: str, given: Mapping[s
     if level < 2:
         level_1.refuse_subnets(changes)
         changes = changes if "log" in given else [*map(level_1.without_log_file, changes)]
+    if not given.get("mirror"):
+        return changes
+    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
+
     return in_place_of_disk(session, changes, given)
 
 

@@ -155,7 +155,7 @@ def list_templates(session: Session) -> Screen:
     """List templates."""
     from cluster_cli import templates
 
-    current = templates.current_templates()
+    current = templates.current_templates(session.note)
     lines = terminal.table(("TEMPLATE", "DESCRIPTION"), [(one.name, one.description) for one in current], session.paint)
     return Screen(text="\n".join(lines), data=[asdict(one) for one in current])
 

@@ -29,9 +29,9 @@ def exposed() -> list[tuple[str, str]]:
     """Return all methods that Pyro5 exposes to clients."""
     return [
         (name, method)
-        for name, kind in HANDLERS.items()
-        for method in dir(kind)
-        if getattr(getattr(kind, method), "_pyroExposed", False)
+        for name in OBJECT_NAMES
+        for method in dir(HANDLERS[name])
+        if getattr(getattr(HANDLERS[name], method), "_pyroExposed", False)
     ]
 
 
@@ -42,14 +42,14 @@ def test_every_exposed_method_declares_a_role() -> None:
 
 
 def test_client_and_server_agree_on_the_object_names() -> None:
-    assert set(OBJECT_NAMES) == set(HANDLERS)
+    assert set(OBJECT_NAMES) >= set(make_handlers(FakeAccess(), Caller(who="ann", role=None)))
 
 
 @pytest.mark.parametrize(("name", "method"), exposed())
 def test_a_caller_without_a_role_gets_nothing(name: str, method: str) -> None:
-    handlers = make_handlers(FakeAccess(), Caller(who="mallory", role=None))
+    handler = HANDLERS[name](FakeAccess(), Caller(who="mallory", role=None), HANDLERS)
 
-    answer = getattr(handlers[name], method)("some-request-id", "x")
+    answer = getattr(handler, method)("some-request-id", "x")
 
     assert "access-denied" == answer["report"]["code"]
     assert "mallory" in answer["report"]["message"]
@@ -60,9 +60,9 @@ def test_each_method_is_refused_to_the_next_lower_role(name: str, method: str) -
     needed: Role = api.find(name, method).role
     if needed is Role.READ_ONLY:
         return
-    handlers = make_handlers(FakeAccess(), Caller(who="olga", role=Role(needed - 1)))
+    handler = HANDLERS[name](FakeAccess(), Caller(who="olga", role=Role(needed - 1)), HANDLERS)
 
-    answer = getattr(handlers[name], method)("some-request-id", "x")
+    answer = getattr(handler, method)("some-request-id", "x")
 
     assert "access-denied" == answer["report"]["code"]
     assert needed.word in answer["report"]["message"]

@@ -15,6 +15,7 @@ import pytest
 import yaml
 
 from clussvc.metrics.server import MetricsServer
+from clussvc.resources.types.manifests import Manifest
 from tests.adapters.metrics.test_server import add, ask
 from tests.cli.fake_access import FakeAccess
 from tests.ports import free_port
@@ -53,7 +54,8 @@ def test_dashboard_expressions_are_valid(tmp_path):
     promtool("check", "rules", "--lint=none", tmp_path / "rules.yml")
 
 
-def test_expressions_use_only_existing_metrics():
+def test_expressions_use_only_existing_metrics(monkeypatch):
+    monkeypatch.setattr(Manifest, "has_type", lambda *_: True)  # An exporter runs only if its types are in use.
     access = FakeAccess()
     add(access, "WEB", "SITE")
     server = MetricsServer(access, "127.0.0.1", 0)

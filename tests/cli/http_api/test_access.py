@@ -10,8 +10,9 @@ import pytest
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
-from clussvc.admin.handlers.registry import make_handlers
+from clussvc.admin.handlers.registry import HANDLERS
 from clussvc.admin.roles import Caller, Role, on_behalf
+from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.codec import decode_config, encode_config
 from clussvc.configdb.rows import later_row, with_later
 from clussvc.model.records import Selection
@@ -46,7 +47,7 @@ def test_no_request_allows_a_role_more_than_pyro_does(role, credential):
     with served_api(access) as server:
         client = server.with_token(role.word) if credential == "token" else server.with_certificate(role.word)
         access.quorum = False  # Every request meets the same configuration.
-        over_pyro = make_handlers(access, Caller(who="ann", role=role))
+        over_pyro = {name: HANDLERS[name](access, Caller(who="ann", role=role), HANDLERS) for name in OBJECT_NAMES}
         denied_by_pyro, denied_by_http = set(), set()
         for route in routes().values():
             declaration, body = route.declaration, least_value({"$ref": route.body.__name__})

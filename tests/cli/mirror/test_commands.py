@@ -12,8 +12,8 @@ from clussvc.admin.server import AdminServer
 from clussvc.global_update.apply.replicas.outdated_history import await_positions
 from clussvc.global_update.updates import ReportReplicaStatus
 from clussvc.groups.providers import mount_point_of
-from clussvc.metrics.mirrors import mirror_families
 from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.resources.types.mirror.exporter import metrics as mirror_families
 from cluster_cli import templates
 from cluster_cli.main import main
 from cluster_cli.session import Session

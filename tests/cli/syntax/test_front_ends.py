@@ -21,6 +21,9 @@ WITHOUT_A_COMMAND = {
     "Cluster.renew_certificate": "The client renews its certificate by itself.",
     "HttpApi.whoami": "It lets an HTTP client check its credential.",
     "Mirror.create": "The command builds the same batch with the same code, which also works with release 0.3.0.",
+    "Resource.job": "The commands of plug-ins use it.",
+    "Resource.metrics": "It feeds the web console.",
+    "Resource.start_job": "The commands of plug-ins use it.",
     "Node.samples": "It feeds the charts of the web console.",
     "Insight.outages": "It feeds the timeline of the web console.",
     "Insight.shutdown_check": "It is part of 'node explain'.",
@@ -60,7 +63,8 @@ def requests_from(roots):
     while pending:
         name = pending.pop()
         module, _, member = name.rpartition(".")
-        module = definitions("cluster_cli.commands")[1].get(module.removeprefix("cluster_cli.commands."), module)
+        short, known = module.removeprefix("cluster_cli.commands."), definitions("cluster_cli.commands")[1]
+        module = known.get(short) or known.get(f"{short}_commands", module)
         if name in seen or module not in MODULES:
             continue
         seen.add(name)

@@ -2,8 +2,8 @@
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.global_update.updates import StartOperation
-from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.operations.arguments import unpack
 from clussvc.resources.types.shares import requests as file_server_requests
 from clussvc.service.queries import held_passwords
@@ -28,7 +28,7 @@ class Join(Scenario):
         self._inquire, self.access.inquire = self.access.inquire, self.inquire
 
     def inquire(self, question, nodes=()):
-        if question.get("topic") != DOMAIN_JOB_TOPIC:
+        if question.get("topic") != JOB_TOPICS["file-server"]:
             return self._inquire(question, nodes)
         if "password" in question:
             self.keys.append(question["id"])

@@ -6,24 +6,24 @@ import ipaddress
 import secrets
 from typing import TYPE_CHECKING, Final, cast
 
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import DeferredUpdate, Refused, answers, makes
+from clussvc.admin.handlers.package import PackageHandler, ask_node
 from clussvc.api.requests import Change, encoded, plain
-from clussvc.diagnostics.status.mirrors import mirrors
 from clussvc.model import reports
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
 from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.resources.types.mirror import requests
+from clussvc.resources.types.mirror.overview import mirrors
 
 if TYPE_CHECKING:
-    from clussvc.api.results.storage import DiskCheck, MirrorRow
+    from clussvc.resources.types.mirror.requests import DiskCheck, MirrorRow
 
 _STATUS_NOT_SUPPORTED: Final = 50
 _STATUS_NOT_FOUND: Final = 5007
-_STATUS_NODE_UNREACHABLE: Final = 5051
 
 
-class MirrorHandler(Handler):
+class MirrorHandler(PackageHandler):
     """Mirrored disks, for the ``cluster mirror`` commands."""
 
     @answers(requests.status)
@@ -70,14 +70,7 @@ class MirrorHandler(Handler):
             "ports": [port] if port else [],
             "programs": [f"mkfs.{file_system}"] if file_system else [],
         }
-        answer = self.access.inquire(question, [name])[name]
-        if "silent" in answer:
-            message = Message(
-                "{name} did not answer: {problem}. Repeat the command when the node is up.",
-                name=name,
-                problem=answer["silent"],
-            )
-            raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
+        answer = ask_node(self, name, question)
         checked = {key: answer[key] for key in ("problems", "size_bytes", "has_data", "address")}
         return cast("DiskCheck", {"node": name, **checked})
 
@@ -91,8 +84,6 @@ class MirrorHandler(Handler):
         file_system: str = "ext4",
         mirror_id: str = "",
     ) -> DeferredUpdate:
-        from clussvc.admin.operations.in_service import HandlerConnection
-        from clussvc.operations.cluster import Cluster, Failed
         from clussvc.resources.types.mirror.operations.creation import MirrorRequest, add_to_group
 
         request = MirrorRequest(
@@ -103,9 +94,5 @@ class MirrorHandler(Handler):
             random_hex=secrets.token_hex,
             note=self.notes.append,
         )
-        cluster = Cluster(HandlerConnection(self.access, self.caller, self.kinds))
-        try:
-            _, changes = add_to_group(cluster, request, group, mount)
-        except Failed as failed:
-            raise Refused(failed.report) from None
+        _, changes = add_to_group(self.cluster, request, group, mount)
         return self.batch_of([Change(*plain(change)) for change in changes])

@@ -2,15 +2,58 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from dataclasses import dataclass
+from typing import Final, TypedDict
 
-from clussvc.api.requests import ApiObject
+from clussvc.api.requests import ApiObject, Encoded
 from clussvc.api.support.roles import Role
 
-if TYPE_CHECKING:
-    from clussvc.api.results.storage import DiskCheck, MirrorRow
-
 OBJECT: Final = ApiObject("Mirror")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MirrorNode:
+    """One of the two ends of a mirror."""
+
+    node: str
+    disk: str
+    address: str
+    role: str
+    """``owner``, ``standby``, or empty if its replica does not run."""
+    in_sync: bool
+    status: str
+    """Words that follow "the replica on NODE"."""
+    out_of_sync_bytes: int | None
+    instance: str
+    """The name of the node's instance of the replica group, or an empty string."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Mirror:
+    """One mirrored disk."""
+
+    name: str
+    group: str
+    state: str
+    replica: str
+    mirror_id: str
+    port: int
+    size_bytes: int
+    verifying: bool
+    differing_bytes: int | None
+    """What the last verification found; None if there is no result."""
+    nodes: tuple[MirrorNode, ...]
+
+
+MirrorRow = Encoded[Mirror]
+
+
+class DiskCheck(TypedDict):
+    node: str
+    problems: list[str]
+    size_bytes: int
+    has_data: bool
+    address: str
 
 
 @OBJECT.query()

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import json
-import re
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.admin.handlers.base import Refused, answers
+from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
 from clussvc.diagnostics.rules.replication import Replication, replications
@@ -16,21 +15,20 @@ from clussvc.model import reports
 from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
-from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.operations.jobs import only_reads
 from clussvc.resources.known_types import find_type
 from clussvc.resources.replicas.exclusions import exclusions
 from clussvc.resources.types.postgresql import requests
 
 if TYPE_CHECKING:
-    from clussvc.api.results.storage import DatabaseParts
+    from clussvc.resources.types.postgresql.requests import DatabaseParts
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
 _STATUS_NOT_SUPPORTED: Final = 50
-_STATUS_NODE_UNREACHABLE: Final = 5051
 
 
-class PostgreSQLHandler(Handler):
+class PostgreSQLHandler(PackageHandler):
     """Replicated PostgreSQL databases, for the ``cluster postgresql`` commands."""
 
     @answers(requests.describe)
@@ -72,15 +70,12 @@ class PostgreSQLHandler(Handler):
         if self.config.level < 2:
             message = "PostgreSQL operations need functional level 2. Upgrade all nodes, and raise the level."
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
-        try:
-            given = dict(json.loads(arguments))
-        except (ValueError, TypeError) as error:
-            raise Refused(reports.bad_argument("The arguments of a job must be a JSON object.")) from error
+        given = json_object(arguments)
         self.catch_up()
         target = self.node(node)
         values = {"values": self._values(group, target), "other_values": self._values(other, target)}
-        state = self._ask(target, job_id, start={"job": name, "node": target.name, "arguments": given, **values})
-        if not name.partition(".")[2].startswith(("check", "inspect")):
+        state = ask_job(self, node, job_id, start={"job": name, "node": target.name, "arguments": given, **values})
+        if not only_reads(name):
             message = Message(
                 "The PostgreSQL job {name!r} was started on {target}{group}.",
                 name=name[:100],
@@ -92,20 +87,7 @@ class PostgreSQLHandler(Handler):
 
     @answers(requests.job)
     def job(self, node: str, job_id: str, stop: bool = False) -> Plain:
-        return self._ask(self.node(node), job_id, stop=stop)
-
-    def _ask(self, node: Node, job_id: str, **more: Any) -> Plain:
-        if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
-            raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
-        answer = self.access.inquire({"topic": JOB_TOPIC, "id": job_id, **more}, [node.name])[node.name]
-        if "silent" in answer:
-            message = Message(
-                "{node} did not answer: {problem}. Repeat the command when the node is up.",
-                node=node.name,
-                problem=answer["silent"],
-            )
-            raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
-        return dict(answer["state"])
+        return ask_job(self, node, job_id, stop=stop)
 
     def _values(self, group: str, node: Node) -> Plain:
         declaration = find_type(self.config, REPLICA_TYPE)

@@ -12,9 +12,10 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.figures import Figures
 from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS
+from clussvc.resources.sdk.figures import read_figures
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType
-from clussvc.resources.types.postgresql.monitoring.figure_files import figure_file, read_figures
+from clussvc.resources.types.postgresql.monitoring.figures import figure_file
 from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
 from clussvc.resources.types.postgresql.server.connection import REFUSALS, driver_problems
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout

@@ -2,16 +2,39 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypedDict
 
 from clussvc.api.requests import ApiObject, Change, Plain
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
-    from clussvc.api.results.storage import DatabaseParts
 
 OBJECT: Final = ApiObject("PostgreSQL")
+
+
+class DatabaseNode(TypedDict):
+    name: str
+    up: bool
+    role: str
+    in_sync: bool
+    excluded: str
+    group: str
+
+
+class DatabaseParts(TypedDict):
+    group: str
+    primary: str
+    replica_group: str
+    replica: str
+    reader_groups: list[str]
+    started_groups: list[str]
+    owner: str
+    term: int
+    position: str
+    """The WAL position that a node must have reached to be promoted; empty if there is none."""
+    level: int
+    nodes: list[DatabaseNode]
 
 
 @OBJECT.query()

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import posixpath
-import re
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from clussvc.admin.checks.promotion import possible_owners
-from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.admin.handlers.base import Refused, answers
+from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
@@ -24,11 +23,10 @@ from clussvc.resources.known_types import has_capability
 from clussvc.resources.types.shares import requests
 
 if TYPE_CHECKING:
-    from clussvc.api.results.storage import FileServerRow
+    from clussvc.resources.types.shares.requests import FileServerRow
 
 _STATUS_NOT_SUPPORTED: Final = 50
 _STATUS_INVALID_STATE: Final = 5023
-_STATUS_NODE_UNREACHABLE: Final = 5051
 _AUDITED: Final = {
     "join": "joining a domain",
     "leave": "leaving its domain",
@@ -38,7 +36,7 @@ _AUDITED: Final = {
 _QUERIES: Final = ("check", "record", "login", "status", "id")
 
 
-class FileServerHandler(Handler):
+class FileServerHandler(PackageHandler):
     """File Servers in Active Directory, for the ``cluster file-server`` commands."""
 
     @answers(requests.describe)
@@ -64,10 +62,7 @@ class FileServerHandler(Handler):
                 command=Suggestion("upgrade finish"),
             )
             raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
-        try:
-            given, changed = dict(json.loads(arguments)), dict(json.loads(values))
-        except (ValueError, TypeError):
-            raise Refused(reports.bad_argument("The arguments and values of a job must be JSON objects.")) from None
+        given, changed = json_object(arguments), json_object(values)
         if name not in (*_AUDITED, *_QUERIES):
             raise Refused(reports.bad_argument("There is no such job."))
         if name in _AUDITED:
@@ -86,34 +81,21 @@ class FileServerHandler(Handler):
             )
             raise Refused(Report(code="not-online", status=_STATUS_INVALID_STATE, message=message))
         complete = {**complete_private(self.type_info(resource.type), resource.private), **changed}
-        start = {"job": name, "arguments": given, "values": complete, "mount_point": found["mount_point"]}
+        start: Plain = {"job": name, "arguments": given, "values": complete, "mount_point": found["mount_point"]}
         start["access_lists"] = [*self._access_lists(resource).values()]
         start["aliases"] = [alias for each in found["network_names"] for alias in each["Aliases"] or ()]
-        state = self._ask(target, job_id, start=start)
+        state = ask_job(self, target, job_id, start=start)
         if name in _AUDITED:
             self.access.audit("domain-job", f"The File Server {resource.name!r} began {_AUDITED[name]}.", self.author)
         return state
 
     @answers(requests.job)
     def job(self, node: str, job_id: str) -> Plain:
-        return self._ask(self.node(node).name, job_id)
+        return ask_job(self, node, job_id)
 
     @answers(requests.hold_password)
     def hold_password(self, node: str, key: str, password: str) -> None:
-        self._ask(self.node(node).name, key, password=password)
-
-    def _ask(self, node: str, job_id: str, **more: Any) -> Plain:
-        if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
-            raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
-        answer = self.access.inquire({"topic": domains.DOMAIN_JOB_TOPIC, "id": job_id, **more}, [node])[node]
-        if "silent" in answer:
-            message = Message(
-                "{node} did not answer: {problem}. Repeat the command when the node is up.",
-                node=node,
-                problem=answer["silent"],
-            )
-            raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
-        return dict(answer["state"])
+        ask_job(self, node, key, password=password)
 
     def _access_lists(self, server: Resource) -> dict[str, tuple[str, ...]]:
         """Return the Security of the server's shares, by their names."""

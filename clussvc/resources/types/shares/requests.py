@@ -2,16 +2,33 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypedDict
 
 from clussvc.api.requests import ApiObject, Plain
 from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
-    from clussvc.api.results.storage import FileServerRow
 
 OBJECT: Final = ApiObject("FileServer")
+
+
+class FileServerRow(TypedDict):
+    name: str
+    group: str
+    state: str
+    owner: str
+    nodes: dict[str, bool]
+    disk: str
+    disk_online: bool
+    mount_point: str
+    keytab: str
+    alternatives: str
+    addresses: list[str]
+    ip_addresses: list[str]
+    network_names: list[Plain]
+    shares_with_domain_accounts: list[str]
+    values: Plain
 
 
 @OBJECT.query()

@@ -8,8 +8,6 @@ import { extraProperties } from "./extras.js";
 import { selection } from "./selection.js";
 import { assignment, privateSettings } from "./values.js";
 
-const FIRST_TYPE = "Generic Service";
-
 async function typeForm({ name, description, extensible, required_dependencies: required }) {
   const controls = (await post({ fields: ["type", name] })).map((spec) => new Control(spec));
   const extras = extensible ? extraProperties() : null;
@@ -27,13 +25,13 @@ async function typeForm({ name, description, extensible, required_dependencies: 
 export function addResource(group) {
   const load = async () => {
     const [types, { resources }, commonSpecs] = await Promise.all([
-      query("ResourceType", "types"),
+      post({ fields: ["types"] }),
       query("Group", "health", group),
       post({ fields: ["resource"] }),
     ]);
     const [name, settings] = [h("input", { required: true, autocomplete: "off" }), h("div")];
     const isFree = (alias) => !types.some((each) => each.name.toLowerCase() === alias.toLowerCase());
-    const type = choice(types.map((each) => each.aliases?.find(isFree) ?? each.name), FIRST_TYPE);
+    const type = choice(types.map((each) => each.aliases?.find(isFree) ?? each.name), types.find((each) => each.proposed)?.name);
     const providers = selection("Depends on", resources.map((each) => each.name), []);
     const forms = new Map(); // The form of each type that was chosen, so that switching back restores its input.
 

@@ -48,9 +48,7 @@ def _disks_by_node(text: str, nodes: Sequence[str]) -> dict[str, str]:
 
 
 def in_place_of_disk(session: Session, changes: Sequence[Change], values: Mapping[str, str]) -> list[Change]:
-    """Replace the Physical Disk among a template's changes if the template was given ``mirror``."""
-    if not values.get("mirror"):
-        return list(changes)
+    """Replace the Physical Disk among a template's changes with the disks in the value ``mirror``."""
     result: list[Change] = []
     for change in changes:
         given = change.argument("private") if change.is_a(api.resource.create) else []

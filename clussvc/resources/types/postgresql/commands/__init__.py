@@ -1,1 +1,18 @@
-"""The ``cluster postgresql`` commands."""
+"""``cluster postgresql``: imports the modules that declare its commands."""
+
+import importlib
+
+for _name in (
+    "status",
+    "durability",
+    "slots",
+    "reinit",
+    "backups",
+    "restore",
+    "kept",
+    "adoption",
+    "standby",
+    "upgrade",
+    "cards",
+):
+    importlib.import_module(f"clussvc.resources.types.postgresql.commands.{_name}")

@@ -7,12 +7,12 @@ from typing import Any
 
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Failed
+from clussvc.operations.jobs import UNREACHABLE
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands import procedure
 from clussvc.resources.types.postgresql.commands.database import Database, failure
 from clussvc.resources.types.postgresql.commands.repository import as_arguments, repository_options
 from clussvc.resources.types.postgresql.operations.backup_setup import HOOKS, backup_node
-from clussvc.resources.types.postgresql.operations.jobs import UNREACHABLE
 from clussvc.resources.types.postgresql.operations.repository import (
     BACKUP_TYPES,
     finished_backup,

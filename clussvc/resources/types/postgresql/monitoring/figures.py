@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from clussvc.linux.syscalls import boottime_s
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.postgresql.monitoring.figure_files import figure_file, publish
+from clussvc.resources.sdk.figures import publish
 from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
 from clussvc.resources.types.postgresql.server.connection import REFUSALS, SqlSession
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
 MEASURE_EVERY_S: Final = 1.0
+
+
+def figure_file(run: Path, port: int) -> Path:
+    """Return the file of the replica with this port, where a reader finds it. ``run`` is the node's run directory."""
+    return run / f"postgresql-{port}.figures"
 
 
 class FigureWorker(Worker):

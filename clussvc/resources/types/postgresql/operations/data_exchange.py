@@ -14,6 +14,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.model.suggestions import command
 from clussvc.operations.cluster import Aborted, Failed
+from clussvc.operations.jobs import UNREACHABLE
 from clussvc.operations.kind import Action, Plan, Step
 from clussvc.operations.run import Run
 from clussvc.resources.types.postgresql.operations import groups
@@ -25,7 +26,6 @@ from clussvc.resources.types.postgresql.operations.database import (
     failure,
     start_time,
 )
-from clussvc.resources.types.postgresql.operations.jobs import UNREACHABLE
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
 from clussvc.resources.types.postgresql.operations.reports import set_outcome
 

@@ -9,9 +9,9 @@ from typing import Any
 from clussvc import api
 from clussvc.operations import waits
 from clussvc.operations.cluster import Outcome, WaitState
+from clussvc.operations.jobs import NODE_RETURN_S, UNREACHABLE
 from clussvc.operations.run import Run
 from clussvc.resources.types.postgresql.operations.database import Database, failure
-from clussvc.resources.types.postgresql.operations.jobs import NODE_RETURN_S, UNREACHABLE
 
 HasNewData = Callable[[str], bool]
 """Returns whether a node has the data that the operation has put in place, and they have not been promoted yet."""

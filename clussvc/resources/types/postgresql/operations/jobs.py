@@ -1,40 +1,17 @@
-"""Runs a job on a node; see :mod:`clussvc.resources.types.postgresql.jobs.job`.
-
-In a step, the id of a job that changes something follows from the operation's record. After an interruption, the step
-therefore finds the job again. A step runs such a job at most once on each node.
-"""
+"""Runs the jobs of a database through the requests that release 0.3.0 also has."""
 
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import json
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Any
 
 from clussvc.api.requests import Plain, Query
 from clussvc.operations.cluster import Cluster, Failed
+from clussvc.operations.jobs import await_job, job_id_of
 from clussvc.operations.run import Run
 from clussvc.resources.types.postgresql import requests
-
-NODE_RETURN_S: Final = 100.0
-"""How long a step waits for a node that it needs."""
-UNREACHABLE: Final = "node-unreachable"
-_UNREACHABLE_S: Final = 15.0
-"""That limit outside a step, for a job that has begun."""
-_PAUSE_S: Final = 0.1
-_PAUSE_MAX_S: Final = 1.0
-_BUSY_PAUSE_S: Final = 3.0
-_PROGRESS_INTERVAL_S: Final = 5.0
-_CRASHES_MAX: Final = 3
-
-
-class JobFailed(Failed):
-    """A job has ended with an error. ``error`` is the job's own text, without the node."""
-
-    def __init__(self, node: str, error: str, code: str) -> None:
-        super().__init__(1, f"{node}: {error.rstrip('.')}.", code)
-        self.error = error
 
 
 def run_job(
@@ -47,66 +24,15 @@ def run_job(
     other: str = "",
     show: Callable[[str], None] = lambda _: None,
 ) -> Any:
-    """Return the result of a job. A step waits for another job to end, and repeats one that a crash has ended."""
-    crashes = 0
-    while True:
-        job_id = _job_id(cluster, node, name)
-        start = requests.start_job(group, node, job_id, name, json.dumps(arguments), other)
-        state = _follow(cluster, node, start, requests.job(node, job_id), show)
-        if "error" not in state:
-            return state["result"]
-        failed = JobFailed(node, state["error"], state["code"])
-        if not isinstance(cluster, Run):
-            raise failed
-        cluster.save(failed_jobs=cluster.state.get("failed_jobs", 0) + 1)
-        if failed.code == "job-running":
-            cluster.progress(f"Waiting for another job on {node}...")
-            cluster.sleep(_BUSY_PAUSE_S)
-        elif failed.code == "job-interrupted" and crashes < _CRASHES_MAX:
-            crashes += 1
-        else:
-            raise failed
+    """Return the result of a job. Raises Failed."""
+
+    def requests_for(job_id: str) -> tuple[Query[Plain], Query[Plain]]:
+        return requests.start_job(group, node, job_id, name, json.dumps(arguments), other), requests.job(node, job_id)
+
+    return await_job(cluster, node, name, requests_for, show=show)
 
 
 def abort_job(run: Run, node: str, name: str) -> None:
     """Kill the job of the step that is being undone. Nodes of earlier releases let it run to its end."""
     with contextlib.suppress(Failed):
-        run.call(requests.job(node, _job_id(run, node, name), stop=True))
-
-
-def _job_id(cluster: Cluster, node: str, name: str) -> str:
-    if not isinstance(cluster, Run) or name.partition(".")[2].startswith(("check", "inspect")):
-        return cluster.new_id()
-    operation, failed_jobs = cluster.current(), cluster.state.get("failed_jobs", 0)
-    occasion = (operation.request, operation.started_ms, operation.progress.position, failed_jobs, node, name)
-    return hashlib.sha256(repr(occasion).encode()).hexdigest()[:24]
-
-
-def _follow(cluster: Cluster, node: str, start: Query[Plain], poll: Query[Plain], show: Callable[[str], None]) -> Plain:
-    request, pause_s = start, _PAUSE_S
-    answered_s = reported_s = cluster.now_s()
-    while True:
-        try:
-            state = cluster.call(request)
-        except Failed as failed:
-            limit_s = NODE_RETURN_S if isinstance(cluster, Run) else _UNREACHABLE_S if request is poll else 0
-            if failed.code not in (UNREACHABLE, "no-quorum") or cluster.now_s() - answered_s >= limit_s:
-                raise
-            if isinstance(cluster, Run) and failed.code == UNREACHABLE and not cluster.waits_for([node], limit_s):
-                raise
-            show(f"Waiting for {node}, which does not answer...")
-            sentence = ""
-        else:
-            if isinstance(cluster, Run):
-                cluster.end_wait()
-            if "progress" not in state:
-                return state
-            request, answered_s = poll, cluster.now_s()
-            sentence = state["progress"] and f"{node}: {state['progress']}..."
-        if sentence:
-            show(sentence)
-        if sentence and isinstance(cluster, Run) and cluster.now_s() - reported_s >= _PROGRESS_INTERVAL_S:
-            cluster.progress(sentence)
-            reported_s = cluster.now_s()
-        cluster.sleep(pause_s)
-        pause_s = min(pause_s * 1.1, _PAUSE_MAX_S)
+        run.call(requests.job(node, job_id_of(run, node, name), stop=True))

@@ -14,10 +14,10 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import StartType
 from clussvc.operations.cluster import Failed
+from clussvc.operations.jobs import JobFailed
 from clussvc.operations.kind import Plan
 from clussvc.operations.run import Run
 from clussvc.resources.types.postgresql.operations.database import failure
-from clussvc.resources.types.postgresql.operations.jobs import JobFailed
 
 _LABELS: Final = {"problems": "Problem", "risks": "Warning", "notes": "Note"}
 

@@ -11,9 +11,9 @@ import {
 } from "../../widgets/index.js";
 import { runningCard } from "../cluster/operations.js";
 import { actionBar, groupActions, instanceActions, resourceActions } from "./actions.js";
-import { databaseParts } from "./database.js";
 import { dependenciesCard } from "./dependencies.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
+import { packageParts } from "./packages.js";
 import { revisionsCard } from "./revisions.js";
 import { addressesOf, byNode, nodesOf, none, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
 
@@ -70,14 +70,18 @@ function drawingCard({ drawing, resources }) {
   return card("Dependencies", new DOMParser().parseFromString(drawing, "image/svg+xml").documentElement);
 }
 
-function liveParts(group, replicas, health) {
+function summary(group, health) {
   const actions = actionBar(group.name, groupActions(group, health.nodes), ["Start", "Stop", "Restart", "Move"]);
   return [
     pageHeader(group.name, { parent: ["Groups", "#groups"], badges: stateBadges(group), actions }),
     figures(group, health.at_ms),
     runningCard(health, [group.name, group.replica_group]),
     h("div", problemsCard(group.problems, group.problems.length, health.at_ms)),
-    ...(group.database ? databaseParts(group.database) : []),
+  ];
+}
+
+function members(group, replicas) {
+  return [
     resourcesCard(group),
     columns(
       instancesCard(group, "Instances"),
@@ -152,9 +156,10 @@ function validationCard(name, state) {
 
 export function group(state, name) {
   const live = h("div", pageHeader(name), h("p.loading", { "aria-busy": true }));
-  const [settings, history, revisions] = [h("div"), h("div"), h("div")];
+  const [parts, settings, history, revisions] = [h("div"), h("div"), h("div"), h("div")];
+  const added = packageParts("group", name);
   const validation = validationCard(name, state);
-  const rest = h("div", { hidden: true }, revisions, history, validation.element, settings);
+  const rest = h("div", { hidden: true }, added.element, parts, revisions, history, validation.element, settings);
   const refreshSettings = inBackground(() => show(settings, () => configuration(name), patch), 0);
   const refreshHistory = inBackground(() => show(history, () => explanations(name), patch), EXPLANATION_GAP_MS);
   const refreshRevisions = inBackground(() => show(revisions, () => revisionsCard(name), patch), EXPLANATION_GAP_MS);
@@ -163,7 +168,9 @@ export function group(state, name) {
     try {
       const found = await post({ group: name });
       const replicas = found.replica_group && (await query("Group", "health", found.replica_group));
-      patch(live, liveParts(found, replicas, state.health));
+      patch(live, summary(found, state.health));
+      patch(parts, members(found, replicas));
+      added.refresh(found.resources.map((each) => each.type));
       if (rest.hidden && found.desired === "Offline" && found.resources.length) validation.validate();
       rest.hidden = false;
       refreshSettings();

@@ -7,7 +7,6 @@ import {
   card, confirm, field, form, h, hrefOf, notice, pageHeader, row, show, submitButton,
 } from "../../widgets/index.js";
 
-const FIRST_TEMPLATES = ["systemd-unit", "application", "postgresql-ha"];
 const EMPTY = { name: "", description: "No resources yet. You add them one by one.", fields: [] };
 
 // The form is kept until its group is created, so that leaving the page or switching templates loses no input.
@@ -57,9 +56,7 @@ function newGroupForm(templates) {
 }
 
 async function loadForm() {
-  const templates = await post({ fields: ["template"] });
-  const first = FIRST_TEMPLATES.flatMap((name) => templates.filter((each) => each.name === name));
-  return newGroupForm([...new Set([...first, ...templates]), EMPTY]);
+  return newGroupForm([...(await post({ fields: ["template"] })), EMPTY]);
 }
 
 export function newGroup() {

@@ -8,8 +8,8 @@ import {
 } from "../../widgets/index.js";
 import { actionBar, resourceActions } from "./actions.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
-import { domainCard } from "./domain.js";
 import { OutputCard } from "./output.js";
+import { packageParts } from "./packages.js";
 import { nodesOf, none, problemsCard, stateBadges } from "./status.js";
 
 const MAIN_POLICIES = ["RestartAction", "RestartThreshold", "RestartPeriod", "PendingTimeout"];
@@ -42,7 +42,6 @@ async function configuration({ name, type, depends_on: providers, alternatives }
     ["Needed by", links(dependents, resourceLink)],
   ]);
   return [
-    type === "File Server" && domainCard(name, settings.lines),
     columns(
       editableCard("Settings", () => editResourceSettings(name, type), propertyFacts(settings)),
       editableCard("Policies", () => editProperties("resource", name), propertyFacts(policies, MAIN_POLICIES)),
@@ -57,6 +56,7 @@ async function configuration({ name, type, depends_on: providers, alternatives }
 export function resource(state, name) {
   const [live, settings] = [h("div", pageHeader(name), h("p.loading", { "aria-busy": true })), h("div")];
   const output = new OutputCard(name);
+  const added = packageParts("resource", name);
   let latest = [];
   const refreshSettings = inBackground(() => show(settings, () => configuration(...latest), patch), 0);
 
@@ -66,16 +66,17 @@ export function resource(state, name) {
       const group = await query("Group", "health", status.group);
       latest = [{ ...status, ...group.resources.find((each) => each.name === status.name) }, group];
       patch(live, header(...latest, state.health.at_ms));
-      settings.hidden = false;
+      settings.hidden = added.element.hidden = false;
+      added.refresh([latest[0].type]);
       output.open();
       refreshSettings();
     } catch (error) {
       if (state.error && latest.length) return; // The frame says that this is the last known state.
-      settings.hidden = true;
+      settings.hidden = added.element.hidden = true;
       output.close();
       showMissing(live, name, error);
     }
   }
 
-  return { content: [live, output.element, settings], refresh, close: () => output.close() };
+  return { content: [live, added.element, output.element, settings], refresh, close: () => output.close() };
 }

@@ -7,7 +7,8 @@ import threading
 import pytest
 
 from clussvc.linux.syscalls import boottime_s
-from clussvc.resources.types.postgresql.monitoring.figure_files import figure_file, publish, read_figures
+from clussvc.resources.sdk.figures import publish, read_figures
+from clussvc.resources.types.postgresql.monitoring.figures import figure_file
 from clussvc.resources.types.postgresql.monitoring.lag import SAMPLES_MAX, LagMeter, ServerState
 from clussvc.service.queries import figures
 from tests.unit.groups.samples import N1, N2, node

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from clussvc.global_update.instances import replicas_of
 from clussvc.groups.mirrors import mirror_size
 from clussvc.model.config import Config, Resource
@@ -11,40 +9,7 @@ from clussvc.model.resources.mirrors import MIRRORED_DISK, Verification, by_node
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.resources.known_types import find_type
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MirrorNode:
-    """One of the two ends of a mirror."""
-
-    node: str
-    disk: str
-    address: str
-    role: str
-    """``owner``, ``standby``, or empty if its replica does not run."""
-    in_sync: bool
-    status: str
-    """Words that follow "the replica on NODE"."""
-    out_of_sync_bytes: int | None
-    instance: str
-    """The name of the node's instance of the replica group, or an empty string."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Mirror:
-    """One mirrored disk."""
-
-    name: str
-    group: str
-    state: str
-    replica: str
-    mirror_id: str
-    port: int
-    size_bytes: int
-    verifying: bool
-    differing_bytes: int | None
-    """What the last verification found; None if there is no result."""
-    nodes: tuple[MirrorNode, ...]
+from clussvc.resources.types.mirror.requests import Mirror, MirrorNode
 
 
 def mirrors(config: Config) -> list[Mirror]:

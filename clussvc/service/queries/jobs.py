@@ -1,7 +1,6 @@
-"""The node queries ``database job`` and ``domain job``: start a job on this node, or report its state.
+"""The node query ``job``: start a job of a package on this node, or report its state.
 
-See :mod:`clussvc.resources.types.postgresql.jobs.job` and :mod:`clussvc.resources.types.shares.domain.jobs`. The state
-is in files, so it survives a restart of the service.
+See :mod:`clussvc.resources.sdk.jobs`. The state is in files, so it survives a restart of the service.
 """
 
 from __future__ import annotations
@@ -18,8 +17,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.linux.process.tree import started_at
-from clussvc.model.resources.domains import DOMAIN_JOB_TOPIC
 from clussvc.ports import ClusterAccess
 from clussvc.service.queries import held_passwords
 
@@ -29,7 +28,7 @@ _STARTING: Final = threading.Lock()
 
 
 def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the ``state`` of the job ``id``. With ``start``, first start it unless that has been done.
+    """Return the ``state`` of the job ``id``. With ``start``, first start it in the ``package``, once.
 
     With ``password``, only hold that under the ``id``. With ``stop``, kill the job, but not the servers that it has
     started.
@@ -41,11 +40,11 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
     path = run / "database-jobs" / f"{question['id']}.json"
     with _STARTING:
         if "start" in question and not path.with_suffix(".pid").exists():
-            kind = "domain" if question.get("topic") == DOMAIN_JOB_TOPIC else "database"
+            word = next((word for word, topic in JOB_TOPICS.items() if topic == question["topic"]), None)
             request = held_passwords.with_password(question["start"])
             if request is None:
                 return {"state": held_passwords.LOST}
-            _start(path, f"clussvc.service.{kind}_job_main", request)
+            _start(path, word or question["package"], request)
     running = _is_running(path)
     if running and question.get("stop"):
         with contextlib.suppress(ProcessLookupError):
@@ -57,13 +56,13 @@ def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) ->
     return {"state": {**state, **redacted}}
 
 
-def _start(path: Path, module: str, request: Mapping[str, Any]) -> None:
+def _start(path: Path, word: str, request: Mapping[str, Any]) -> None:
     path.parent.mkdir(mode=0o700, exist_ok=True)
     for old in path.parent.glob("*.json"):
         if time.time() - old.stat().st_mtime > KEPT_S and not _is_running(old):
             old.with_suffix(".pid").unlink(missing_ok=True)
             old.unlink()
-    argv = [sys.executable, "-m", module, str(path)]
+    argv = [sys.executable, "-m", "clussvc.service.job_main", str(path), word]
     process = subprocess.Popen(argv, stdin=subprocess.PIPE, start_new_session=True)
     path.with_suffix(".pid").write_text(json.dumps([process.pid, started_at(process.pid)]))
     threading.Thread(target=process.communicate, args=(json.dumps(request).encode(),), name="job", daemon=True).start()

@@ -10,7 +10,11 @@ from prometheus_client.core import Metric
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.status.databases import MODES, mode_of
 from clussvc.metrics.builder import FamilyBuilder
+from clussvc.metrics.health import HealthStatus
+from clussvc.ports import ClusterAccess
+from clussvc.resources.types.postgresql.exporter.health_check import database_health
 
+PATHS: Final = "/postgresql/GROUP/primary, /postgresql/GROUP/replica?lag=LIMIT: whether the server here has that role"
 _OF_NODES: Final = (
     ("streaming", "replica_streaming", 1, "Whether the replica receives WAL from its primary."),
     ("replay_paused", "replica_replay_paused", 1, "Whether the replay of WAL is paused."),
@@ -29,7 +33,7 @@ _OF_DATABASES: Final = (
 )
 
 
-def database_families(found: Assessment) -> Iterator[Metric]:
+def metrics(found: Assessment) -> Iterator[Metric]:
     """Yield the families."""
     config, build = found.config, FamilyBuilder(found.config.name)
     databases = (each for each in found.replications if each.is_postgresql)
@@ -48,3 +52,10 @@ def database_families(found: Assessment) -> Iterator[Metric]:
     for figure, name, divisor, text in _OF_NODES:
         rows = [(*labels, figures[figure] / divisor) for labels, figures in nodes if figure in figures]
         yield build.gauge(name, text, "group resource node", rows)
+
+
+def health_check(access: ClusterAccess, path: str, query: str) -> HealthStatus:
+    """Answer a load balancer's request below ``/postgresql/``."""
+    config, view = access.config(), access.view()
+    figures = access.figures([node for node in config.nodes.values() if node.id == view.node])
+    return database_health(config, view, figures, path, query)

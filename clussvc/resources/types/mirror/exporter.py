@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from prometheus_client.core import Metric
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.status.mirrors import mirrors
 from clussvc.metrics.builder import FamilyBuilder
+from clussvc.resources.types.mirror.overview import mirrors
 
 
-def mirror_families(found: Assessment) -> Iterator[Metric]:
+def metrics(found: Assessment) -> Iterator[Metric]:
     """Yield the families."""
     build, known = FamilyBuilder(found.config.name), [((each.group, each.name), each) for each in mirrors(found.config)]
     sizes = [(*labels, each.size_bytes) for labels, each in known if each.size_bytes]

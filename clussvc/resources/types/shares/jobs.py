@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import functools
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Self
 
 from clussvc.linux.files import locked_directory
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import domains
+from clussvc.resources.sdk.jobs import Job, job
 from clussvc.resources.types.shares.domain import joining, keytab, membership
 from clussvc.resources.types.shares.domain.accounts import invisible_accounts
 from clussvc.resources.types.shares.domain.controllers import find_controller, require_free_name
@@ -27,15 +28,34 @@ from clussvc.resources.types.shares.smb_server import SOCKET_PATH_MAX
 Result = dict[str, Any]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Server:
+@dataclass(frozen=True, kw_only=True)
+class Candidate(Job):
+    """A node that may have to run the File Server."""
+
+    access_lists: Sequence[tuple[str, ...]]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Server(Job):
     """The File Server on which a job works."""
 
-    values: Mapping[str, PropertyValue]
-    mount_point: str
-    """Empty if the server depends on no disk."""
     aliases: Sequence[str] = ()
     """The aliases of its Network Names."""
+
+    @classmethod
+    def of(cls, request: Mapping[str, Any], progress: Callable[[str], None]) -> Self:
+        """Take the fields from a request, and enter the server's disk. Raises ClusterError."""
+        server = super().of(request, progress)
+        if not server.state.is_absolute():
+            raise ClusterError("no-provider", "the server depends on no disk: add that dependency, or set StateFolder")
+        if server.mount_point:
+            # A process in the directory is killed when the disk is released, so no job outlasts the ownership.
+            os.chdir(server.mount_point)
+            if not os.path.ismount("."):
+                raise ClusterError(
+                    "not-online", f"{server.mount_point} is not mounted: start the disk, and repeat this"
+                )
+        return server
 
     @property
     def state(self) -> Path:
@@ -64,26 +84,14 @@ class Server:
         return tools
 
 
-def run_job(request: Mapping[str, Any]) -> Result:
-    """Run the ``job`` of a request with its ``arguments``. Raises ClusterError or OSError."""
-    values = {name: tuple(each) if isinstance(each, list) else each for name, each in request["values"].items()}
-    server = Server(values=values, mount_point=request["mount_point"], aliases=request["aliases"])
-    if request["job"] == "check":
-        lists = ({"Security": tuple(each)} for each in request["access_lists"])
-        return {
-            "problems": [
-                *missing_packages(),
-                *(f"Security: {one}" for each in lists for one in invisible_accounts(each)),
-            ]
-        }
-    if not server.state.is_absolute():
-        raise ClusterError("no-provider", "the server depends on no disk: add that dependency, or set StateFolder")
-    if server.mount_point:
-        # A process in the directory is killed when the disk is released, so the job cannot outlast the ownership.
-        os.chdir(server.mount_point)
-        if not os.path.ismount("."):
-            raise ClusterError("not-online", f"{server.mount_point} is not mounted: start the disk, and repeat this")
-    return JOBS[request["job"]](server, **request["arguments"])
+_on_owner = functools.partial(job, limit_s=0, context=Server)
+
+
+@job(context=Candidate)
+def check(node: Candidate) -> Result:
+    """Return the ``problems`` that keep the node from running a domain member."""
+    unknown = [account for listed in node.access_lists for account in invisible_accounts({"Security": listed})]
+    return {"problems": [*missing_packages(), *(f"Security: {account}" for account in unknown)]}
 
 
 @contextlib.contextmanager
@@ -97,6 +105,7 @@ def _exclusively(state: Path) -> Iterator[None]:
         yield
 
 
+@_on_owner(name="join")
 def _join(
     server: Server,
     user: str,
@@ -139,11 +148,13 @@ def _join(
     }
 
 
+@_on_owner(name="login")
 def _check_login(server: Server, user: str, password: str) -> Result:
     with joining.connect(server.state, server.member(), server.settings.controllers, writable=True) as connection:
         return {"account": connection.find_account(joining.Administrator(user=user, password=password))}
 
 
+@_on_owner(name="leave")
 def _leave(server: Server, user: str, password: str) -> Result:
     record = membership.load(server.state)
     if record is None or not record.joined:
@@ -169,11 +180,13 @@ def _described(member: Membership) -> Result:
     }
 
 
+@_on_owner(name="record")
 def _record(server: Server) -> Result:
     record = membership.load(server.state)
     return {**_described(record), "joined": record.joined} if record else {"joined": False}
 
 
+@_on_owner(name="status")
 def _status(server: Server) -> Result:
     member, controllers = server.member(), server.settings.controllers
     result = {**_described(member), "controller": "", "password_changed": "", "problem": "", "code": ""}
@@ -189,6 +202,7 @@ def _status(server: Server) -> Result:
     return result
 
 
+@_on_owner(name="password")
 def _change_password(server: Server) -> Result:
     tools, member = server.running_tools(), server.member()
     with _exclusively(server.state):
@@ -216,6 +230,7 @@ def _name_of_id(tools: Tools, number: str) -> str:
     raise ClusterError("user-not-found", f"no domain account with the Unix ID {number} was found: {remedy}")
 
 
+@_on_owner(name="id")
 def _identify(server: Server, account: str) -> Result:
     tools, member = server.running_tools(), server.member()
     name = _name_of_id(tools, account) if account.isdecimal() else account.removeprefix("@")
@@ -233,6 +248,7 @@ def _identify(server: Server, account: str) -> Result:
     return {"account": name, "kind": "user" if is_user else "group", "sid": found[1], "id": int(number)}
 
 
+@_on_owner(name="chown")
 def _chown(server: Server, account: str, directory: str, mode: int | None, create: bool) -> Result:
     found, root = _identify(server, account), Path(server.mount_point or "/")
     path = Path(os.path.normpath(root / directory))
@@ -260,15 +276,3 @@ def _chown(server: Server, account: str, directory: str, mode: int | None, creat
             os.fchmod(handle, mode)
         os.fsync(handle)
     return {**found, "directory": str(path)}
-
-
-JOBS: Final[Mapping[str, Callable[..., Result]]] = {
-    "record": _record,
-    "join": _join,
-    "login": _check_login,
-    "leave": _leave,
-    "status": _status,
-    "password": _change_password,
-    "id": _identify,
-    "chown": _chown,
-}

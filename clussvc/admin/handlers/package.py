@@ -1,0 +1,71 @@
+"""The base class for the API objects of packages, and the requests for jobs that they share with ``Resource``."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from clussvc.admin.handlers.base import Handler, Refused
+from clussvc.api.requests import Plain
+from clussvc.compat.jobs import JOB_TOPICS
+from clussvc.model.messages import Message
+from clussvc.model.reports import Report, bad_argument
+
+if TYPE_CHECKING:
+    from clussvc.operations.cluster import Cluster
+
+T = TypeVar("T")
+
+JOB_TOPIC: Final = "job"
+_STATUS_NODE_UNREACHABLE: Final = 5051
+
+
+class PackageHandler(Handler):
+    """Answers the requests that a package declares."""
+
+    @property
+    def cluster(self) -> Cluster:
+        """Sends queries with the caller's role, and runs jobs. A ``Failed`` that is not caught becomes the refusal."""
+        from clussvc.admin.operations.in_service import HandlerConnection
+        from clussvc.operations.cluster import Cluster
+
+        return Cluster(HandlerConnection(self.access, self.caller, self.kinds, runs_jobs=True))
+
+    def invoke(self, method: Callable[[], T]) -> T:
+        """Run a method of the package under its guard."""
+        from clussvc.operations.cluster import Failed
+        from clussvc.packages import guard
+
+        try:
+            return guard.call(self.manifest, method)
+        except Failed as failed:
+            raise Refused(failed.report) from None
+
+
+def ask_node(handler: Handler, node: str, question: Plain) -> Plain:
+    """Return the reply to a node query. Raises Refused if there is none."""
+    answer = handler.access.inquire(question, [node])[node]
+    if "silent" in answer:
+        template = "{node} did not answer: {problem}. Repeat the command when the node is up."
+        message = Message(template, node=node, problem=answer["silent"])
+        raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
+    return dict(answer)
+
+
+def ask_job(handler: Handler, node: str, job_id: str, **more: Any) -> Plain:
+    """Return the state of a job; see :func:`clussvc.service.queries.jobs.answer_job` for ``more``."""
+    if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
+        raise Refused(bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
+    word = handler.manifest.word if handler.manifest else ""
+    question = {"topic": JOB_TOPICS.get(word, JOB_TOPIC), "id": job_id, "package": word, **more}
+    return dict(ask_node(handler, handler.node(node).name, question)["state"])
+
+
+def json_object(text: str) -> Plain:
+    """Parse the arguments of a job. Raises Refused."""
+    try:
+        return dict(json.loads(text))
+    except (ValueError, TypeError):
+        raise Refused(bad_argument("The arguments of a job must be a JSON object.")) from None

@@ -1,0 +1,48 @@
+"""Starts a job of the package that a resource's type belongs to."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.admin.handlers.base import Handler, Refused
+from clussvc.admin.handlers.package import ask_job, json_object
+from clussvc.api.requests import Plain
+from clussvc.groups.networks import properties_on_node
+from clussvc.groups.providers import mount_point_of
+from clussvc.model.messages import Message
+from clussvc.model.reports import Report, needs_level
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.operations.jobs import only_reads
+from clussvc.packages.discovery import manifests
+
+JOBS_LEVEL: Final = 3
+
+
+def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str, name: str, arguments: str) -> Plain:
+    """Answer ``Resource.start_job``."""
+    if handler.config.level < JOBS_LEVEL:
+        raise Refused(needs_level(JOBS_LEVEL, handler.config.level))
+    given = json_object(arguments)
+    if not only_reads(name):
+        handler.catch_up()
+    config, resource, node = handler.config, handler.resource(resource_name), handler.node(node_name)
+    manifest = next((manifest for manifest in manifests(fresh=True) if manifest.has_type(resource.type)), None)
+    if manifest is None:
+        template = "No plug-in on {node} has jobs for the type {type} of {resource!r}. Check its name and the package."
+        message = Message(template, node=handler.node(None).name, type=resource.type, resource=resource.name)
+        raise Refused(Report(code="plugin-missing", status=50, message=message))
+    start = {
+        "job": name,
+        "arguments": given,
+        "node": node.name,
+        "resource": resource.name,
+        "values": complete_private(handler.type_info(resource.type), properties_on_node(config, resource, node.id)),
+        "mount_point": mount_point_of(config, resource, node.id),
+    }
+    state = ask_job(handler, node.name, job_id, package=manifest.word, start=start)
+    if not only_reads(name):
+        template = "The job {name!r} of {resource!r} was started on {node}."
+        handler.access.audit(
+            "resource-job", Message(template, name=name[:100], resource=resource.name, node=node.name), handler.author
+        )
+    return state

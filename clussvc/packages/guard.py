@@ -1,0 +1,147 @@
+"""Loads and calls the code of installed packages in a process that has to survive it: the service or the console.
+
+A module is first imported in a process of its own, so that a crash or a hang there harms nobody. Each call runs in its
+own thread, and is given up when it stops making progress. This guards against bugs, and is no sandbox: the code shares
+the process's memory and rights. Built-in packages are imported and called directly.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from types import ModuleType
+from typing import Final, Generic, TypeVar
+
+from clussvc.operations.cluster import Cancelled, Interrupted
+from clussvc.packages.discovery import broken
+from clussvc.resources.types.manifests import Manifest
+
+T = TypeVar("T")
+
+IMPORT_LIMIT_S = 15.0
+SILENCE_LIMIT_S = 20.0
+"""How long a call may run without returning, sending a request or pausing through the cluster."""
+RETRY_AFTER_S: Final = 10.0
+"""How long a failed import is remembered."""
+CALLS_MAX: Final = 32
+"""The limit for the unfinished calls of one package, including those that were given up and still block."""
+_TICK_S: Final = 0.05
+
+
+class _GivenUp(BaseException):
+    """Raised in the thread of a call that was given up, so that it does nothing more."""
+
+
+class _Call(threading.Thread, Generic[T]):
+    """Runs a function of a package, and keeps its outcome."""
+
+    def __init__(self, manifest: Manifest, function: Callable[[], T]) -> None:
+        super().__init__(name=f"plugin-{manifest.word}", daemon=True)
+        self._manifest, self._function = manifest, function
+        self.active_s = time.monotonic()
+        self.waits = 0
+        """The number of its calls into the cluster that are in progress."""
+        self.error: BaseException | None = None
+
+    def run(self) -> None:
+        with contextlib.suppress(_GivenUp):
+            try:
+                self._result = self._function()
+            except (Exception, Cancelled, Interrupted) as error:  # noqa: BLE001 -- raised again in the caller
+                self.error = error
+            except BaseException as error:  # noqa: BLE001 -- such as SystemExit, which would end the caller
+                self.error = broken(self._manifest, f"raised {type(error).__name__}")
+            self.active_s = time.monotonic()
+
+    def outcome(self) -> T:
+        if self.error is not None:
+            raise self.error
+        return self._result
+
+    def silent_s(self) -> float:
+        return 0 if self.waits else time.monotonic() - self.active_s
+
+
+_lock: Final = threading.Lock()
+_imports: Final[dict[str, _Call[ModuleType]]] = {}
+
+
+def load(manifest: Manifest, module: str, *, wait_s: float | None = None) -> ModuleType:
+    """Import a module of a package. It continues in the background after ``wait_s``. Raises ClusterError."""
+    if manifest.is_built_in:
+        return importlib.import_module(module)
+    if manifest.problem:
+        raise broken(manifest, manifest.problem)
+    with _lock:
+        attempt = _imports.get(module)
+        if attempt is None or (attempt.error is not None and attempt.silent_s() > RETRY_AFTER_S):
+            attempt = _imports[module] = _Call(manifest, lambda: _import_after_trial(manifest, module))
+            attempt.start()
+    with waiting():
+        attempt.join(max(IMPORT_LIMIT_S + 5 - attempt.silent_s(), 0) if wait_s is None else wait_s)
+    if attempt.is_alive():
+        raise broken(manifest, f"has not finished importing {module}")
+    return attempt.outcome()
+
+
+def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:
+    argv = [sys.executable, "-m", "clussvc.service.import_trial_main", module]
+    try:
+        trial = subprocess.run(
+            argv, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=IMPORT_LIMIT_S, check=False
+        )
+        if trial.returncode == 0 and trial.stdout.endswith(module):
+            importlib.invalidate_caches()
+            return importlib.import_module(module)
+        problem = trial.stderr.strip().rpartition("\n")[2] or f"the process exited with status {trial.returncode}"
+    except subprocess.TimeoutExpired:
+        problem = f"it took longer than {IMPORT_LIMIT_S:g} s"
+    except Exception as error:  # noqa: BLE001 -- a package may do anything when it is imported
+        problem = f"{type(error).__name__}: {error}"
+    raise broken(manifest, f"cannot import {module}: {problem}")
+
+
+def call(manifest: Manifest | None, function: Callable[[], T], *, limit_s: float | None = None) -> T:
+    """Call code of a package, or our own if there is no manifest. Raises what the code raises, or ClusterError."""
+    if manifest is None or manifest.is_built_in:
+        return function()
+    limit_s = limit_s or SILENCE_LIMIT_S
+    running = _Call(manifest, function)
+    with _lock:
+        if sum(thread.name == running.name for thread in threading.enumerate()) >= CALLS_MAX:
+            raise broken(manifest, f"has {CALLS_MAX} calls that have not returned")
+        running.start()
+    with waiting():
+        while running.is_alive():
+            if running.silent_s() > limit_s:
+                _give_up(running)
+                raise broken(manifest, f"did not respond for {limit_s:g} s")
+            running.join(_TICK_S)
+    return running.outcome()
+
+
+def _give_up(running: threading.Thread) -> None:
+    """Make the thread raise an exception as soon as it runs Python code. That also ends an endless loop."""
+    import ctypes
+
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(running.ident or 0), ctypes.py_object(_GivenUp))
+
+
+@contextlib.contextmanager
+def waiting() -> Iterator[None]:
+    """Mark a time in which the code of a package waits for ours, which does not count against its limit."""
+    current = threading.current_thread()
+    if not isinstance(current, _Call):
+        yield
+        return
+    current.waits += 1
+    try:
+        yield
+    finally:
+        current.active_s = time.monotonic()
+        current.waits -= 1

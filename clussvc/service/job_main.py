@@ -1,0 +1,92 @@
+"""The process that runs one job of a package. It reads the request from stdin, and writes its state to a file.
+
+The request may hold secrets, and is not stored.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import hashlib
+import json
+import os
+import signal
+import sys
+import traceback
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final, TextIO
+
+from clussvc.linux.files import replace_file
+from clussvc.model.errors import ClusterError
+from clussvc.packages.discovery import broken, manifest_of
+from clussvc.resources.sdk.jobs import find_job
+from clussvc.service.priority import reset_priority
+
+IMPORT_LIMIT_S: Final = 60
+
+
+def main(word: str) -> None:
+    """Run a job of the package with that word. The first argument of the process is the path of the state file."""
+    reset_priority()
+    os.umask(0o022)
+    path = Path(sys.argv[1]).absolute()
+    try:
+        _write(path, {"result": _run(word, json.load(sys.stdin), path)})
+    except ClusterError as error:
+        _write(path, {"error": error.message, "code": error.code})
+    except OSError as error:
+        _write(path, {"error": str(error), "code": "failed"})
+    except (Exception, SystemExit) as error:  # noqa: BLE001 -- the command must learn that the job has ended
+        traceback.print_exc()
+        _write(path, {"error": f"{type(error).__name__}: {error}", "code": "internal-error"})
+
+
+def _run(word: str, request: Mapping[str, Any], path: Path) -> Any:
+    manifest = manifest_of(word)
+    if manifest is None:
+        raise ClusterError("plugin-missing", f"the plug-in {word!r} is not installed on this node. Install its package")
+    if manifest.problem:
+        raise broken(manifest, manifest.problem)
+    _limit_time(path, IMPORT_LIMIT_S)
+    declared = find_job(manifest.package, request["job"])
+    _limit_time(path, declared.limit_s)
+
+    def progress(text: str) -> None:
+        with contextlib.suppress(OSError):
+            _write(path, {"progress": text})
+
+    context = declared.context.of(request, progress)
+    if not declared.exclusive:
+        return declared.function(context, **request["arguments"])
+    with path.with_name(f"{hashlib.sha256(context.subject.encode()).hexdigest()[:16]}.lock").open("a+") as lock:
+        _acquire(lock, request["job"])
+        return declared.function(context, **request["arguments"])
+
+
+def _acquire(lock: TextIO, name: str) -> None:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        running = Path(lock.name).read_text()
+        raise ClusterError("job-running", f"{running} is still running. Repeat the command later") from None
+    Path(lock.name).write_text(f"the job {name} (process {os.getpid()})")
+
+
+def _limit_time(path: Path, limit_s: int) -> None:
+    """Kill this process and its programs after that time. 0 means no limit."""
+
+    def expire(_signal: int, _frame: object) -> None:
+        _write(path, {"error": f"the job did not finish within {limit_s} s, and was killed", "code": "job-timeout"})
+        os.killpg(os.getpid(), signal.SIGKILL)
+
+    signal.signal(signal.SIGALRM, expire)
+    signal.alarm(limit_s)
+
+
+def _write(path: Path, state: Mapping[str, Any]) -> None:
+    replace_file(path, json.dumps(state).encode(), mode=0o600)
+
+
+if __name__ == "__main__":
+    main(sys.argv[2])

@@ -1,0 +1,87 @@
+"""The package of docs/plugins/commands.md, installed into a directory, and a fake cluster that runs its jobs."""
+
+import contextlib
+import importlib
+import os
+import re
+import shlex
+import sys
+import tomllib
+from pathlib import Path
+
+from click.testing import CliRunner
+
+from clussvc.admin.handlers.registry import HANDLERS
+from clussvc.api.requests import DECLARED, plain
+from clussvc.packages import discovery, guard
+from clussvc.resources.sdk.figures import local_metrics
+from clussvc.resources.type_info import declaration_of
+from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.service.queries.jobs import answer_job
+from cluster_cli.commands import cards, declaration
+from cluster_cli.main import main
+from tests.cli.fake_access import FakeAccess
+
+PAGE = (Path(__file__).parents[2] / "docs/plugins/commands.md").read_text()
+FILES = dict(re.findall(r"```\w+\n# (\S+\.\w+)\n(.*?)```", PAGE, re.DOTALL))
+COMMANDS = re.search(r"```text\n(.*?)```", PAGE, re.DOTALL)[1].splitlines()
+
+
+@contextlib.contextmanager
+def installed(site, monkeypatch):
+    """Write the files as pip would, and afterwards forget what this process has loaded."""
+    groups = tomllib.loads(FILES["pyproject.toml"])["project"]["entry-points"]
+    sections = (f"[{group}]\n{name} = {value}\n" for group, points in groups.items() for name, value in points.items())
+    metadata = {
+        "clussvc_journal-1.0.dist-info/entry_points.txt": "\n".join(sections),
+        "clussvc_journal/__init__.py": "",
+    }
+    for name, text in (FILES | metadata).items():
+        (site / name).parent.mkdir(parents=True, exist_ok=True)
+        (site / name).write_text(text)
+    with monkeypatch.context() as patch:
+        patch.syspath_prepend(site)
+        patch.setenv("PYTHONPATH", str(site), prepend=os.pathsep)
+        discovery.installed(fresh=True)
+        try:
+            yield site / "clussvc_journal"
+        finally:
+            forget()
+    discovery.installed(fresh=True)
+
+
+def forget():
+    """Unload the package."""
+    HANDLERS.pop("Journal", None)
+    DECLARED.pop("Journal", None)
+    guard._imports.clear()
+    cards.SOURCES[:] = [entry for entry in cards.SOURCES if not entry[1].__module__.startswith("clussvc_journal")]
+    for path in [path for path in declaration._DECLARED if path[0] == "journal"]:
+        del declaration._DECLARED[path]
+    for name in [name for name in sys.modules if name.startswith("clussvc_journal")]:
+        del sys.modules[name]
+
+
+class JournalCluster(FakeAccess):
+    """Has the type registered. All nodes share the directory ``run``."""
+
+    def __init__(self, run):
+        self.journal_type = importlib.import_module("clussvc_journal.resource").Journal
+        declared = declaration_of(self.journal_type.info, package="clussvc-journal")
+        super().__init__(types=[*built_in_declarations(), declared])
+        self.run, self.socket = run, run / "admin.sock"
+
+    def inquire(self, question, nodes=()):
+        if question.get("topic") == "job":
+            return {nodes[0]: answer_job(self, self.run, plain(question))}
+        if question.get("topic") == "metrics":
+            return {nodes[0]: {"samples": plain(self.published_metrics())}}
+        return super().inquire(question, nodes)
+
+    def published_metrics(self):
+        return local_metrics(self.run)
+
+    def command(self, line):
+        """Run a command line, and return click's result."""
+        arguments = [*shlex.split(line)[1:], "--socket", str(self.socket)]
+        return CliRunner().invoke(main, arguments, catch_exceptions=False)

@@ -1,0 +1,241 @@
+"""What an installed package adds works in every front end, and a broken one harms nothing else."""
+
+import json
+import tempfile
+import threading
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+
+from clussvc import api
+from clussvc.admin.handlers.registry import HANDLERS
+from clussvc.admin.operations.in_service import HandlerConnection
+from clussvc.admin.roles import Caller, Role
+from clussvc.admin.server import AdminServer
+from clussvc.api.requests import Query
+from clussvc.metrics.server import _MetricsSource
+from clussvc.model.errors import ClusterError
+from clussvc.operations.cluster import Cluster, Failed
+from clussvc.operations.jobs import run_job
+from clussvc.packages import discovery, guard
+from clussvc.plugin.metrics import counter, gauge, publish_metrics
+from cluster_cli import completion
+from cluster_cli.http_api import openapi
+from tests.cli.console_server.test_commands import Page
+from tests.cli.http_api.support import served_api
+from tests.plugins.example_package import COMMANDS, JournalCluster, forget, installed
+
+NAME = "LOG Journal"
+
+
+@pytest.fixture
+def package(tmp_path, monkeypatch):
+    with installed(tmp_path / "site", monkeypatch) as directory:
+        yield directory
+
+
+@pytest.fixture
+def journal(tmp_path):
+    path = tmp_path / "journal.txt"
+    path.write_text("a\nb\nc\nd\n")
+    return path
+
+
+@pytest.fixture
+def cluster(package, journal):
+    with tempfile.TemporaryDirectory(prefix="plugin-") as run:
+        access = JournalCluster(Path(run))
+        with AdminServer(access, access.socket):
+            for line in COMMANDS[:2]:
+                result = access.command(line.replace("/srv/journal.txt", str(journal)))
+                assert result.exit_code == 0, result.output
+            yield access
+
+
+@pytest.fixture
+def _no_trials(monkeypatch):
+    """Save the process for each import."""
+    monkeypatch.setattr(guard, "_import_after_trial", lambda _, module: guard.importlib.import_module(module))
+
+
+def acting_as(access, role, **options):
+    return Cluster(HandlerConnection(access, Caller(who="ann", role=role), HANDLERS, **options))
+
+
+def edit(path, old, new):
+    assert old in path.read_text()
+    path.write_text(path.read_text().replace(old, new))
+
+
+def test_the_commands_of_the_page_work(cluster, journal):
+    counted, trimmed, trimmed_again = COMMANDS[2:]
+
+    assert cluster.command(counted).output == "4 lines\n"
+    assert "would have these steps" in cluster.command(f"{trimmed} --dry-run").output
+    assert "Trimmed." in cluster.command(trimmed).output
+    assert journal.read_text() == "c\nd\n"
+    assert cluster.command(trimmed_again).exit_code == 0
+    assert journal.read_text() == "d\n"
+    assert [event for event, *_ in cluster.audited].count("resource-job") == 2
+
+
+def test_help_completion_and_templates_include_the_package(cluster):
+    for line in ("cluster --help", "cluster /?", "cluster journal --help", "cluster journal /?"):
+        assert "Count and trim journals." in cluster.command(line).output
+    assert "A file of lines." in cluster.command("cluster template list").output
+    for words, offered in ((["jou"], "journal"), (["journal", "t"], "trim"), (["journal", NAME, "/k"], "/keep:")):
+        assert completion.candidates(words, str(cluster.socket)) == [offered]
+
+
+@pytest.mark.usefixtures("_no_trials")
+def test_http_serves_the_requests_with_their_roles(cluster, journal):
+    with served_api(cluster) as server:
+        reader, operator = server.with_token("read-only"), server.with_token("operator")
+        trim, job = {"resource": NAME, "keep": 1}, {"name": NAME, "node": "NODE1", "job_id": "0" * 8, "job": "trim"}
+
+        assert server.anonymous().get("journal/lines").status == 401
+        assert reader.get("journal/lines?resource=LOG+Journal").body["result"] == 4
+        assert reader.get("journal/trim").status == 405
+        assert reader.get("journal/other").status == 404
+        assert reader.post("journal/trim", trim).error == (403, "access-denied")
+        assert operator.post("resource/start_job", job).error == (403, "access-denied")
+        assert operator.post("journal/trim", trim).body["result"]["status"] == "succeeded"
+        assert reader.get("openapi.json").body["paths"]["/api/v1/journal/trim"]["post"]["x-role"] == "operator"
+    assert journal.read_text() == "d\n"
+
+
+@pytest.mark.usefixtures("_no_trials")
+def test_published_metrics_and_cards_reach_prometheus_and_the_console(cluster, journal):
+    stored = cluster.config().resource_named(NAME)
+    resource = SimpleNamespace(id=stored.id, run_folder=cluster.run / "monitor", properties=stored.private)
+
+    def series():
+        families = text_string_to_metric_families(_MetricsSource(cluster).text())
+        return [sample for family in families for sample in family.samples]
+
+    assert cluster.journal_type(resource).looks_alive()
+    (size,) = (sample for sample in series() if "journal" in sample.name)
+    labels = {"cluster": "DEMO", "group": "LOG", "resource": NAME, "node": "NODE1", "file": journal.name}
+    assert size[:3] == ("clussvc_journal_size_bytes", labels, 8)
+
+    details = Page(cluster, str(cluster.socket)).send({"details": ["resource", NAME, ["Journal"]]})
+    metrics, own = details["cards"]
+    assert [cell["text"] for cell in metrics["rows"][0]] == ["journal_size_bytes", "NODE1", "file=journal.txt", "8"]
+    assert own["facts"][0][1]["text"] == "4"
+    forms = {form["command"]: [field["name"] for field in form["fields"]] for form in details["commands"]}
+    assert forms == {"journal lines": [], "journal trim": ["keep"]}
+
+    publish_metrics(resource, [gauge("build_info", "Taken.", 7), counter("journal_total", "Free.", 7, kind='"\n')])
+    assert [sample.name for sample in series() if sample.value == 7 and "resource" in sample.labels] == [
+        "clussvc_journal_total"
+    ]
+    cluster.command("cluster group stop LOG")
+    assert not [sample for sample in series() if "journal" in sample.name]
+
+
+@pytest.mark.parametrize(
+    ("name", "labels"), [("a b", {}), ("a_total", {}), ("a", {"node": "x"}), ("a", {"b": "\ud800"})]
+)
+def test_a_sample_that_would_spoil_the_scrape_is_refused(name, labels):
+    with pytest.raises(ValueError):
+        gauge(name, "", 1, **labels)
+
+
+def test_a_job_is_killed_at_its_limit(cluster, package):
+    edit(package / "jobs.py", "limit_s=30", "limit_s=1")
+    edit(package / "jobs.py", "    return len(", '    job.run(["sleep", "600"])\n    return len(')
+
+    with pytest.raises(Failed, match="within 1 s"):
+        run_job(acting_as(cluster, Role.ADMINISTRATOR), NAME, "inspect")
+
+
+def test_a_dry_run_ends_at_a_job_that_changes_something(cluster, package, journal):
+    edit(package / "commands.py", "import resource_cards", "import resource_cards, run_job")
+    edit(
+        package / "commands.py", "    return perform(", '    run_job(session.cluster, resource, "trim", keep=0)\n    ('
+    )
+
+    assert cluster.command(f"{COMMANDS[3]} --dry-run").exit_code == 0
+    assert journal.read_text() == "a\nb\nc\nd\n"
+
+
+@pytest.mark.parametrize(
+    ("code", "cause"),
+    [("raise SystemExit('bye')", "bye"), ("import os; os._exit(0)", "status 0"), ("while True: pass", "longer than")],
+)
+def test_requests_that_cannot_be_imported_fail_alone(cluster, package, monkeypatch, code, cause):
+    monkeypatch.setattr(guard, "IMPORT_LIMIT_S", 1 if "while" in code else 30)
+    (package / "requests.py").write_text(code)
+
+    with pytest.raises(ClusterError, match=f"'journal' cannot import .*{cause}"):
+        HANDLERS["Journal"]
+    assert cluster.command("cluster group list").exit_code == 0
+    assert not [path for path in openapi.document()["paths"] if "journal" in path]
+
+
+@pytest.mark.usefixtures("_no_trials")
+def test_a_result_without_a_schema_leaves_only_its_package_out_of_the_document(package):
+    edit(package / "requests.py", "-> int", "-> ApiObject")
+
+    paths = openapi.document()["paths"]
+
+    assert "/api/v1/postgresql/restore" in paths
+    assert not [path for path in paths if "journal" in path]
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "cause"),
+    [
+        ("commands.py", "raise SystemExit(0)", "SystemExit"),
+        ("commands.py", "", "declares no command"),
+        ("manifest.toml", "help = ", "manifest.toml"),
+        ("manifest.toml", "api_version = 99", "needs version 99"),
+        ("manifest.toml", 'help = ""\ntypes = []\nobject = "Group"', "is taken"),
+        ("handler.py", "1 / 0", "ZeroDivisionError"),
+    ],
+)
+def test_a_broken_part_fails_only_the_commands_of_its_package(cluster, package, name, text, cause):
+    (package / name).write_text(text)
+    (package / "templates/journal.toml").write_text("description = ")
+    discovery.installed(fresh=True)
+
+    failed = cluster.command(COMMANDS[2])
+
+    assert failed.exit_code != 0
+    assert cause in failed.output
+    for line in ("cluster --help", "cluster /?", "cluster template list"):
+        assert cluster.command(line).exit_code == 0
+
+
+@pytest.mark.usefixtures("_no_trials")
+@pytest.mark.parametrize("code", ["while True: pass", "raise SystemExit"])
+def test_a_handler_or_a_step_that_misbehaves_is_stopped(cluster, package, monkeypatch, code):
+    monkeypatch.setattr(guard, "SILENCE_LIMIT_S", 0.5)
+    edit(package / "handler.py", "return run_job(", f"{code}  # ")
+    edit(package / "operations.py", "    run_job(run", f"    {code}  # ")
+
+    with pytest.raises(Failed, match="The plug-in 'journal'"):
+        acting_as(cluster, Role.READ_ONLY).call(Query("Journal", "lines", (NAME,), {}))
+    assert "The plug-in 'journal'" in cluster.command(COMMANDS[3]).output
+
+    (row,) = json.loads(cluster.command("cluster operation list -o json").stdout)
+    assert row["status"] == "rolled-back"
+    assert acting_as(cluster, Role.READ_ONLY).call(api.group.status("LOG"))[0]["state"] == "Online"
+    for thread in (thread for thread in threading.enumerate() if thread.name == "plugin-journal"):
+        thread.join(10)
+        assert not thread.is_alive()
+
+
+@pytest.mark.usefixtures("_no_trials")
+def test_a_coordinator_without_the_package_reports_it(cluster, package):
+    cluster.runs_operations = False
+    cluster.command(f"{COMMANDS[3]} --no-wait")
+    forget()
+    (package.parent / "clussvc_journal-1.0.dist-info/entry_points.txt").unlink()
+
+    cluster.run_operations()
+
+    shown = cluster.command("cluster operation show 1").output
+    assert "the coordinator NODE1 cannot run it. No plug-in provides Journal. Install its package" in shown
