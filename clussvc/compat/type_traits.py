@@ -108,7 +108,11 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     },
     "Message Trigger": {"CommandLine": _COMMAND, "TimeLimit": _S},
     "Mirror Replica": {"": _RELOAD, "Port MirrorId": _RESTART, "PeerTimeout": _S, "ResyncRateMB": _MIB},
-    "Mirrored Disk": {"": _type(stands_for=DISK_KIND), "Signature": _LEARNED, "Verify Verified": _RELOAD | _RUNTIME},
+    "Mirrored Disk": {
+        "": _type(Capability.COMPARES_COPIES, stands_for=DISK_KIND),
+        "Signature": _LEARNED,
+        "Verify Verified": _RELOAD | _RUNTIME,
+    },
     "Network Load Balancing": {
         "": _type(Capability.CHECKED_PER_NODE),
         "AliveMsgPeriod": _MS,
@@ -138,7 +142,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "Node Address": {"": _type(Capability.OWNER_ADDRESS, Capability.INFRASTRUCTURE, stands_for=ADDRESS_KIND)},
     "Notify Command": {"": _RELOAD, "OnOnline OnOffline OnFailure OnShutdown": _COMMAND, "Timeout": _MS},
     "OCF Agent": {
-        "": _type(Capability.RUNS_ANY_PROGRAM),
+        "": _type(Capability.RUNS_ANY_PROGRAM, Capability.PROMOTED_BY_SCORE),
         "PositionCommand": _COMMAND,
         "MonitorStartDelay MonitorTimeout StartTimeout StopTimeout PromoteTimeout DemoteTimeout NotifyTimeout": _MS,
     },
@@ -169,7 +173,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "Initialize": _ONE_SHOT,
     },
     "PostgreSQL Reader": {
-        "": _RELOAD,
+        "": _type(Capability.READS_REPLICA, reloadable=True),
         "Folder Port User": _RESTART,
         "MaxReceiveLag MaxReplayLag": _MS,
         "MaxReceiveLagMB MaxReplayLagMB": _MIB,

@@ -26,7 +26,6 @@ from clussvc.model.resources.node_attributes import SCORE_PREFIX
 from clussvc.model.resources.ocf_agents import (
     INFINITY,
     INSTANCE,
-    OCF_TYPE,
     RANKED_BY_POSITION,
     describe_score,
     parse_score,
@@ -123,7 +122,7 @@ def _score(config: Config, leadership: Resource, node: NodeId) -> int:
     known = config.nodes[node]
     reported = next((each.fitness for each in leadership.standings if each.node == known.name), 0)
     replica = next(iter(replicas_of(config, leadership)), None)
-    if replica is None or replica.type != OCF_TYPE or reported == INFINITY:
+    if replica is None or not uses_scores(config, leadership) or reported == INFINITY:
         return reported
     name = f"{SCORE_PREFIX}{replica.private.get(INSTANCE, '')}"
     text = known.transient_attributes.get(name) or known.attributes.get(name)

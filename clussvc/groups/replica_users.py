@@ -1,6 +1,6 @@
 """Dependencies between groups: resources that work only on a node on which a replica of a parallel group runs.
 
-A primary resource promotes the local replica. A PostgreSQL Reader checks the local replica, which it names by its
+A primary resource promotes the local replica. A reader (READS_REPLICA) checks the local replica, which it names by its
 directory, and fails if that replica has no primary.
 """
 
@@ -8,37 +8,43 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.global_update.instances import replicas_of, resource_instances
+from clussvc.global_update.instances import primary_resources_of, replicas_of, resource_instances
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import NodeOptions
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
+from clussvc.resources.known_types import has_capability
 
-READER_TYPE: Final = "PostgreSQL Reader"
-_REPLICA_TYPE: Final = "PostgreSQL Copy"
 _DIRECTORY: Final = "Folder"
+
+
+def is_reader(config: Config, resource: Resource) -> bool:
+    """Return whether the resource stands for the readers of the local replica."""
+    return has_capability(config, resource, Capability.READS_REPLICA)
 
 
 def replicas_used_by(config: Config, resource: Resource) -> list[Resource]:
     """Return the replicas of which the resource needs one on its own node. Empty for all other resources."""
-    if resource.type != READER_TYPE:
+    if not is_reader(config, resource):
         return replicas_of(config, resource)
     for group in config.parallel_groups:
         for each in config.resources_of(group.id):
-            if each.type == _REPLICA_TYPE and each.private.get(_DIRECTORY) == resource.private.get(_DIRECTORY):
+            has_directory = each.private.get(_DIRECTORY) == resource.private.get(_DIRECTORY)
+            if has_directory and any(primary_resources_of(config, each)):
                 return resource_instances(config, each)
     return []
 
 
 def reads_delayed_replica(config: Config, resource: Resource, node: NodeId) -> bool:
-    """Return whether the resource is a PostgreSQL Reader whose replica on that node is delayed."""
-    replicas = replicas_used_by(config, resource) if resource.type == READER_TYPE and config.level >= 2 else []
+    """Return whether the resource is a reader whose replica on that node is delayed."""
+    replicas = replicas_used_by(config, resource) if is_reader(config, resource) and config.level >= 2 else []
     return any(NodeOptions.of(each.private, config.node_name(node)).delay_s for each in replicas[:1])
 
 
 def reader_obstacle(config: Config, resource: Resource, node: NodeId) -> str | None:
-    """Return why a PostgreSQL Reader would have to wait for its replica on that node, or None."""
-    replicas = replicas_used_by(config, resource) if resource.type == READER_TYPE else []
+    """Return why a reader would have to wait for its replica on that node, or None."""
+    replicas = replicas_used_by(config, resource) if is_reader(config, resource) else []
     online = {config.groups[replica.group].owned for replica in replicas if replica.state is ResourceState.ONLINE}
     return f"the replica on {config.node_name(node)} is not online" if online and node not in online else None
 

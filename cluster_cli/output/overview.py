@@ -180,7 +180,8 @@ def replication_of(group: Data) -> str:
         if one["in_sync"] is None:
             known = {True: " (candidate)", False: " (not a candidate)", None: ""}[one.get("candidate")]
             return f"{one['node']} replica{known}{lag}"
-        return f"{one['node']} {'in sync' if one['in_sync'] else 'out of sync'}{lag}"
+        excluded = one.get("exclusion", "").removeprefix("is ").partition(",")[0]
+        return f"{one['node']} {'in sync' if one['in_sync'] else excluded or 'out of sync'}{lag}"
 
     if "database" in group and group["parallel"]:
         return cell(databases.summary(group["database"]))

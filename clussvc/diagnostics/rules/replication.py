@@ -30,14 +30,18 @@ from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
+from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
+from clussvc.resources.known_types import find_type
 from clussvc.resources.replicas.exclusions import exclusions, missing_strict_replicas, node_options
+from clussvc.resources.replicas.sync_set import is_spare
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"
-POSTGRESQL_PORT: Final = 5432
+SPARE: Final = "is kept as a spare"
+"""The exclusion of a replica that keeps up while the primary can take no further acknowledger."""
 CAUSES_MAX: Final = 4
 _PENDING_SETTINGS: Final = re.compile(r"a restart is pending to apply ([\w.]+(, [\w.]+)*)")
 """The part of a PostgreSQL primary's status that names the server settings which it could not reload."""
@@ -82,7 +86,7 @@ class Replication:
     replicas: tuple[Replica, ...]
     """One for each node that has an instance or lacks one that it should have, including the primary's."""
     properties: Mapping[str, PropertyValue]
-    """The private properties of the replica resource."""
+    """The private properties of the replica resource, with their defaults."""
     is_standby_cluster: bool = False
     """Whether all replicas follow an external source. The primary resource then promotes none."""
 
@@ -131,7 +135,8 @@ def replications(config: Config, figures: ClusterFigures = NO_FIGURES) -> list[R
 def _service(config: Config, primary: Resource, instances: list[Resource], figures: ClusterFigures) -> Replication:
     assert instances[0].instance_of is not None
     base, excluded = config.resources[instances[0].instance_of], exclusions(config, primary)
-    is_standby = primary.type == PRIMARY_TYPE and bool(base.private.get("Standby"))
+    info = find_type(config, base.type)
+    is_standby = bool(info and info.property_named("Standby") and base.private.get("Standby"))
     # The primary resource of a standby cluster only watches a replica, which gives that replica no role.
     acting = replace(primary, state=ResourceState.OFFLINE, in_step=(), standings=()) if is_standby else primary
     owners = {config.groups[each.group].owned: each for each in instances}
@@ -141,7 +146,7 @@ def _service(config: Config, primary: Resource, instances: list[Resource], figur
         primary=primary,
         group=config.groups[base.group],
         replicas=tuple(_with_figures(each, figures) for each in replicas),
-        properties=base.private,
+        properties=complete_private(info, base.private) if info else base.private,
         is_standby_cluster=is_standby,
     )
 
@@ -167,6 +172,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         candidate = running and not ruled_out if ruled_out or own is not None else None
     if node.id != owner and _data_problem(config, primary, node):
         candidate = False
+    is_spare_now = in_sync is False and running and is_spare(config, primary, node.id)
     lag_bytes = lag_ms = None
     if own and own.until_ms and newest and newest.until_ms and newest.words != outdated and (current or not in_sync):
         lag_bytes = max(newest.fitness - own.fitness, 0)
@@ -181,7 +187,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         lag_bytes=lag_bytes,
         lag_ms=lag_ms,
         status=own.words if own is not None and current else "",
-        exclusion="" if node.id == owner else exclusion,
+        exclusion="" if node.id == owner else exclusion or (SPARE if is_spare_now else ""),
         figures={},
     )
 
@@ -193,7 +199,7 @@ def _with_figures(replica: Replica, known: ClusterFigures) -> Replica:
     figures = known.get((replica.node.id, resource.id), {})
     if replica.role != REPLICA or "replay_lag_bytes" not in figures:
         return replace(replica, figures=figures)
-    lag = figures["receive_lag_bytes"], figures["receive_lag_ms"]
+    lag = figures.get("receive_lag_bytes", replica.lag_bytes or 0), figures.get("receive_lag_ms", replica.lag_ms or 0)
     if replica.in_sync is False and not replica.exclusion and replica.status:
         # The primary notices a stalled connection seconds before the replica does.
         lag = max(lag, (replica.lag_bytes or 0, replica.lag_ms or 0))
@@ -203,7 +209,7 @@ def _with_figures(replica: Replica, known: ClusterFigures) -> Replica:
         lag_bytes=lag[0],
         lag_ms=lag[1],
         replay_lag_bytes=max(figures["replay_lag_bytes"], lag[0]),
-        replay_lag_ms=max(figures["replay_lag_ms"], lag[1]),
+        replay_lag_ms=max(figures.get("replay_lag_ms", 0), lag[1]),
     )
 
 
@@ -256,7 +262,7 @@ def _blocked_commits(config: Config, service: Replication) -> Iterator[Problem]:
             cause="too few replicas are in sync for strict mode",
             next_step=advice(
                 "Start a replica, or accept unreplicated commits:",
-                "postgresql durability",
+                "replica durability",
                 {"no-strict": True, "force": True},
                 group=group.name,
             ),
@@ -350,7 +356,7 @@ def stale_replicas(situation: Snapshot, group: Group) -> dict[NodeId, tuple[str,
             if not each.node.up or each.in_sync is not False or each.role == PRIMARY:
                 continue
             if each.exclusion:
-                step = advice("See the options of each node:", "postgresql status", group=group.name)
+                step = advice("See the options of each node:", "replica status", group=group.name)
                 found[each.node.id] = f"the replica on {each.node.name} {each.exclusion}", step
             elif each.role == REPLICA and service.primary.state is not ResourceState.ONLINE:
                 cause = f"the replica on {each.node.name} is out of sync and may lack commits"
@@ -424,7 +430,7 @@ def _next_step(situation: Snapshot, service: Replication, replica: Replica) -> s
 def _channel(config: Config, service: Replication, node: str) -> str:
     """Describe the connection through which the replica on a node replicates."""
     owner = config.groups[service.primary.group].owned
-    port = service.properties.get("Port", POSTGRESQL_PORT if service.is_postgresql else None)
+    port = service.properties.get("Port")
     target = "the primary" if owner is None else config.node_name(owner)
     detail = f"TCP port {port}, " if port else ""
     return f"the replication connection from {node} to {target} ({detail}both directions, large packets too)"

@@ -7,11 +7,12 @@ from collections.abc import Collection, Iterator
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.global_update.instances import replicas_of
 from clussvc.global_update.updates import Batch, MoveGroup, RemovePossibleOwner, StopNode, Update
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.groups.switchover import running_reports
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Problem
-from clussvc.model.resources.ocf_agents import OCF_TYPE, POSITION_COMMAND
+from clussvc.model.resources.ocf_agents import POSITION_COMMAND
 from clussvc.model.states import ResourceState
 
 
@@ -51,6 +52,6 @@ def _unverified(config: Config, primary: Resource) -> Problem | None:
         return None
     replica = config.resources[replicas[0].instance_of or replicas[0].id]
     text = f"A move of {primary.name} is not verified, and can lose writes: {replica.name} reports no position."
-    step = f"Set {POSITION_COMMAND} on" if replica.type == OCF_TYPE else "Add replication_position to the code of"
+    step = f"Set {POSITION_COMMAND} on" if uses_scores(config, primary) else "Add replication_position to the code of"
     remedy = f"{step} {replica.name}, and restart its instances."
     return about_resource(config, primary, "configuration").warning("switchover-unverified", text, remedy)

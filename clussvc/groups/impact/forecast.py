@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from clussvc.global_update.instances import primary_resource_of
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
-from clussvc.groups.replica_users import READER_TYPE, replicas_used_by
+from clussvc.groups.replica_users import is_reader, replicas_used_by
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import MoveCause, ResourceState
@@ -43,7 +43,7 @@ def forecast(config: Config, present: Mapping[ResourceId, Resource]) -> Forecast
         found.running |= {each.id for each in members} - idle - (blocked_by(idle, members) if idle else set())
     wanted = (each for each in config.resources.values() if each.id in found.running)
     # Readers come last, because they also need the primary.
-    for resource in sorted(wanted, key=lambda each: each.type == READER_TYPE):
+    for resource in sorted(wanted, key=lambda each: is_reader(config, each)):
         _follow_replicas(config, found, resource)
     return found
 
@@ -61,7 +61,7 @@ def _follow_replicas(config: Config, found: Forecast, user: Resource) -> None:
     group, members = config.groups[user.group], list(config.resources_of(user.group))
     nodes = {found.owners[each.group] for each in replicas if each.id in found.running}
     needed = config.groups[replicas[0].group].instance_of
-    primary = primary_resource_of(config, replicas[0]) if user.type == READER_TYPE else None
+    primary = primary_resource_of(config, replicas[0]) if is_reader(config, user) else None
     if nodes and primary is not None and primary.id not in found.running:
         nodes, needed = set(), primary.group
     if found.owners[group.id] in nodes:

@@ -48,7 +48,6 @@ from clussvc.model.monitor_messages import (
     TakeOffline,
     TerminateResource,
 )
-from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.replicas import MirrorView, Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
@@ -56,7 +55,7 @@ from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
 from clussvc.resources.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resources.checkpoints import checkpoint_specs, size_limits
-from clussvc.resources.known_types import find_type, type_of
+from clussvc.resources.known_types import find_type, has_capability, type_of
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.resources.replicas.exclusions import exclusions, has_modes
 from clussvc.resources.restart_policy import RestartBackoff, count_recent
@@ -344,13 +343,17 @@ class OwnedGroups:
         before, self._replica_contexts = self._replica_contexts, {}
         excluded, self._exclusions = self._exclusions, {}
         instances = {group.id for group in owned if group.instance_of is not None}
-        for leader in config.resources.values() if instances and config.types else ():
+        leading = {known.name for known in config.types.values() if known.declaration.leads} if instances else ()
+        for leader in config.resources.values() if leading else ():
+            if leader.type not in leading:
+                continue
             if leader.group in self._sequencers and has_modes(config, leader):
                 self._exclusions[leader.id] = exclusions(config, leader)
                 if self._exclusions[leader.id] != excluded.get(leader.id, {}):
                     self._respecify([config.groups[leader.group]])
             # Skip resources that have never promoted a replica.
-            for replica in replicas_of(config, leader) if leader.term or leader.type == MIRRORED_DISK else ():
+            has_view = leader.term or has_capability(config, leader, Capability.COMPARES_COPIES)
+            for replica in replicas_of(config, leader) if has_view else ():
                 if replica.group in instances:
                     address = primary_address(config, replica, self._node)
                     told = (*replica_context(config, replica), address, mirror_view(config, replica))

@@ -16,6 +16,7 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
 from clussvc.resources.replicas.exclusions import exclusions, missing_strict_replicas
+from clussvc.resources.replicas.sync_set import keeps_up
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +63,11 @@ def _replica_obstacles(config: Config, node: Node, primary: Resource) -> Iterato
     if node.id not in primary.in_step or uses_scores(config, primary):
         return
     group = config.groups[primary.group].name
-    left = tuple(other for other in primary.in_step if other != node.id and config.nodes.get(other, node).up)
+    left = tuple(
+        other.id
+        for other in config.nodes.values()
+        if other.id != node.id and other.up and keeps_up(config, primary, other.id)
+    )
     replica_nodes = {config.groups[replica.group].owner for replica in replicas_of(config, primary)}
     lagging = replica_nodes & config.nodes.keys() - {node.id, *left, *exclusions(config, primary)}
     if missing_strict_replicas(replace(primary, in_step=left)):
@@ -96,7 +101,7 @@ def recovery_problem(config: Config, node: Node, groups: Iterable[Group]) -> str
 
 def _sync_problem(config: Config, node: Node, primary: Resource) -> str:
     has_sync_set = primary.in_step and not uses_scores(config, primary)
-    if has_sync_set and node.id not in primary.in_step and node.id not in exclusions(config, primary):
+    if has_sync_set and not keeps_up(config, primary, node.id) and node.id not in exclusions(config, primary):
         return f"the replica of {primary.name} on {node.name} is not in sync"
     return broken_replication(config, primary, node.id) or ""
 

@@ -46,7 +46,7 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.sites import manual_move_command, outside_best_site, site_obstacle, site_remark
 from clussvc.groups.promotion import force_hint, is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.readiness import unready_nodes
-from clussvc.groups.replica_users import READER_TYPE, reads_delayed_replica
+from clussvc.groups.replica_users import is_reader, reads_delayed_replica
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
@@ -117,7 +117,7 @@ def constraining_resources(config: Config, resources: Iterable[Resource]) -> lis
         for each in resources
         if each.possible_owners is not None
         or each.in_step
-        or each.type == READER_TYPE
+        or is_reader(config, each)
         or each.type.casefold() in missing
         or is_leadership(config, each)
     ]

@@ -27,6 +27,7 @@ from clussvc.nlb.farm_state import Farm, FarmHost, farms
 from clussvc.resources.alternatives import without_spares
 from clussvc.resources.check_policy import is_check
 from clussvc.resources.known_types import type_of
+from clussvc.resources.replicas.sync_set import keeps_up
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -142,7 +143,7 @@ def _step(
         node=node,
         move_first=_group_names(config, local),
         online=not late and not stopping,
-        in_sync=any(instance.owned in user.in_step for user in users),
+        in_sync=any(keeps_up(config, user, instance.owned) for user in users),
         connected=not any(_is_disconnected(config, user, node) for user in users),
         together=tuple(_joint_restart(config, each) for each in members if outdated_settings(each)),
         last_host_of=tuple(farm.resource.name for farm in in_front if _is_last_host(farm, node)),

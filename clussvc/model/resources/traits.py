@@ -59,3 +59,11 @@ class Capability(StrEnum):
     """It receives the names and addresses of the other nodes."""
     NEEDS_REPLICAS = "needs-replicas"
     """Its providers include the local replica of each primary on which it depends."""
+    READS_REPLICA = "reads-replica"
+    """It needs a primary, and on its own node an undelayed replica whose ``Folder`` equals its own."""
+    PROMOTED_BY_SCORE = "promoted-by-score"
+    """Its replicas follow the OCF rules: no synchronous set is kept, and a negative promotion score bars a node."""
+    COMPARES_COPIES = "compares-copies"
+    """A primary whose storage compares its copies itself. A forced quorum clears its synchronous set, and a node may be
+    forced while there is none.
+    """

@@ -107,13 +107,18 @@ def is_spare(config: Config, primary: Resource, node: NodeId) -> bool:
     return is_serving and record.term == primary.term and config.node_name(node) in record.spares
 
 
+def keeps_up(config: Config, primary: Resource, node: NodeId | None) -> bool:
+    """Return whether the node is in sync or a spare."""
+    return node is not None and bool(primary.in_step) and (node in primary.in_step or is_spare(config, primary, node))
+
+
 def out_of_sync_reason(config: Config, resource: Resource, node: NodeId) -> str | None:
     """Return why a node must not become the primary, or None.
 
     A replica that is outside the synchronous set, for example because of replication lag, is not promoted
     automatically (compare Patroni's ``maximum_lag_on_failover``).
     """
-    if not resource.in_step or node in resource.in_step or is_spare(config, resource, node):
+    if not resource.in_step or keeps_up(config, resource, node):
         return None
     able = ", ".join(config.node_name(each) for each in resource.in_step)
     return Message(

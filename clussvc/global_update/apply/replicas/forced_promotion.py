@@ -15,13 +15,16 @@ from clussvc.global_update.instances import replicas_of
 from clussvc.global_update.result import BY_ADMINISTRATOR, Accepted, Result, event_records, with_groups, with_resources
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.reports import Severity, bad_argument
-from clussvc.model.resources.ocf_agents import OCF_TYPE
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.resources.known_types import has_capability
 
 
 def uses_scores(config: Config, primary: Resource) -> bool:
     """Return whether the replicas that the resource promotes are OCF agents."""
-    return any(replica.type == OCF_TYPE for replica in replicas_of(config, primary))
+    return any(
+        has_capability(config, replica, Capability.PROMOTED_BY_SCORE) for replica in replicas_of(config, primary)[:1]
+    )
 
 
 def force_promotion(config: Config, primary: Resource, node: Node) -> Result:

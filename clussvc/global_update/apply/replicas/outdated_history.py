@@ -15,8 +15,9 @@ from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.replicas import WalHistory, WalPosition
+from clussvc.model.resources.traits import Capability
+from clussvc.resources.known_types import has_capability
 
 TIMELINE_LEAP: Final = 16
 """Timeline numbers that a forced primary skips, because nodes that did not report may have used them."""
@@ -26,7 +27,7 @@ def await_positions(config: Config) -> Config:
     """Mark the WAL history of every replicated database as possibly outdated. It exists from functional level 2 on."""
     marked = []
     for primary in config.resources.values():
-        if config.level >= 2 and primary.type == MIRRORED_DISK:
+        if config.level >= 2 and has_capability(config, primary, Capability.COMPARES_COPIES):
             # Without a set, DRBD has to compare both disks before either is mounted.
             marked.append(replace(primary, in_step=(), history=None))
             continue

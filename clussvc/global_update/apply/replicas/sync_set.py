@@ -28,9 +28,10 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report, Severity, bad_argument, stale
-from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.replicas import WalHistory
+from clussvc.model.resources.traits import Capability
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.resources.known_types import has_capability
 
 
 def set_sync_set(config: Config, update: SetSyncSet) -> Result:
@@ -63,7 +64,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
         history = replace(history, read_quorum=update.read_quorum or history.read_quorum)
         resource = replace(resource, history=replace(history, allotted=max(history.allotted, update.timeline)))
         config = with_resources(config, [resource])
-    if _is_mirror(config, resource) and resource.history is not None:
+    if _compares_copies(config, resource) and resource.history is not None:
         resource = replace(resource, history=None)  # The forced promotion has been used.
         config = with_resources(config, [resource])
     elif resource.history is not None and resource.history.forced:
@@ -145,7 +146,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         return node
     if config.level >= 2 and uses_scores(config, resource):
         return force_promotion(config, resource, node)
-    if not resource.in_step and not _is_mirror(config, resource):
+    if not resource.in_step and not _compares_copies(config, resource):
         return bad_argument(
             "Resource {resource!r} has never had a primary, so any node may become one.",
             "never-had-primary",
@@ -174,7 +175,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
     # still checked.
     if resource.history is not None and (leader is not None or node.id not in resource.in_step):
         resource = replace(resource, history=replace(resource.history, position=None))
-    if _is_mirror(config, resource):
+    if _compares_copies(config, resource):
         resource = replace(resource, history=WalHistory(forced=True))
     elif config.level >= 3:
         resource = replace(resource, history=replace(resource.history or WalHistory(), forced=True))
@@ -193,8 +194,8 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
     )
 
 
-def _is_mirror(config: Config, resource: Resource) -> bool:
-    return config.level >= 2 and resource.type == MIRRORED_DISK
+def _compares_copies(config: Config, resource: Resource) -> bool:
+    return config.level >= 2 and has_capability(config, resource, Capability.COMPARES_COPIES)
 
 
 def _is_idle(config: Config, resource: Resource, forced: NodeId) -> bool:

@@ -21,7 +21,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.model.resources.traits import DISK_KIND
+from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import LocalCopy, Resource, text_property
@@ -80,6 +80,7 @@ class MirroredDisk(PhysicalDisk):
         resource_class="Storage",
         claims=(ExclusiveClaim(kind="disk", properties=("Signature",)),),
         leads="Of",
+        capabilities=(Capability.COMPARES_COPIES,),
         stands_for=DISK_KIND,
     )
     suspension_limits: ClassVar[str] = "DRBD must give up its role before the other node can mount the disk."

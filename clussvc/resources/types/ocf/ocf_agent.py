@@ -122,7 +122,7 @@ class OcfAgent(ResourceType):
         ),
         extensible=True,
         version=3,
-        capabilities=(Capability.RUNS_ANY_PROGRAM,),
+        capabilities=(Capability.RUNS_ANY_PROGRAM, Capability.PROMOTED_BY_SCORE),
     )
     suspension_limits = "An agent may change anything on its node, and OCF has no action that suspends it."
     runs_foreign_code: ClassVar[bool] = True

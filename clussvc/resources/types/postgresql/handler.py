@@ -10,7 +10,7 @@ from clussvc.api.requests import Plain
 from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
-from clussvc.groups.replica_users import READER_TYPE, replicas_used_by
+from clussvc.groups.replica_users import is_reader, replicas_used_by
 from clussvc.model import reports
 from clussvc.model.config import Node, Resource
 from clussvc.model.messages import Message
@@ -39,7 +39,7 @@ class PostgreSQLHandler(PackageHandler):
         readers = [
             config.groups[each.group]
             for each in config.resources.values()
-            if each.type == READER_TYPE and any(one.instance_of == replica.id for one in replicas_used_by(config, each))
+            if is_reader(config, each) and any(one.instance_of == replica.id for one in replicas_used_by(config, each))
         ]
         return {
             "group": own.name,

@@ -11,6 +11,7 @@ from typing import ClassVar, Final
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.figures import Figures
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS
 from clussvc.resources.sdk.figures import read_figures
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -81,6 +82,7 @@ class PostgreSQLReader(ResourceType):
         looks_alive_interval_ms=1_000,
         version=3,
         reloadable=True,
+        capabilities=(Capability.READS_REPLICA,),
     )
     processes_only: ClassVar[bool] = True
 

@@ -34,6 +34,7 @@ from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.resources.replicas.durability import CommitRule
+from clussvc.resources.replicas.modes import NODE_PROPERTIES
 from clussvc.resources.replicas.replica_lag import Observation
 from clussvc.resources.sdk import paths
 from clussvc.resources.sdk.errors import CallAborted
@@ -318,6 +319,8 @@ class GenericScript(ReplicaType):
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Call the script's ``reload``. Without one, changes take effect at the next online."""
+        if {name.casefold() for name in changed} <= {known.name.casefold() for known in NODE_PROPERTIES}:
+            return True  # The cluster reads them.
         if "reload" not in self._functions:
             return False
         result = self._call("reload", changed)

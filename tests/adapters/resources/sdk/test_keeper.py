@@ -22,6 +22,7 @@ from clussvc.resources.sdk.replication import keeper
 from clussvc.resources.sdk.switchover import SwitchoverLink
 
 NAMES = "ABCD"
+SEEDS = 5
 VIEW = PrimaryView(attribute="", term=0, obstacle="", planned=False, awaited=False)
 
 
@@ -37,7 +38,7 @@ def ignore(*_, **__):
     return None
 
 
-@dataclass
+@dataclass(eq=False)
 class Server(ReplicaType):
     world: World
     name: str
@@ -93,7 +94,8 @@ class World:
         self.now_ms, self.term, self.fault_rate = 0, 0, 0.012
         self.agreed, self.late = frozenset(), None
         self.primary = self.leadership = self.record = self.recorded_by = None
-        self.waiting, self.acknowledged, self.numbers = [], set(), itertools.count(1)
+        self.waiting, self.acknowledged, self.numbers = [], 0, itertools.count(1)
+        """A node that has the newest acknowledged commit has the earlier ones too."""
         self.properties = {"Strict": int(strict)}
         monkeypatch.setattr(keeper, "monotonic_ms", lambda: self.now_ms)
         monkeypatch.setattr(keeper.SyncSetKeeper, "start", lambda own: own._followers.restart_clock(self.now_ms))
@@ -135,7 +137,7 @@ class World:
         )
         server.reporter._offer_proof(view)
         server.reporter._prove(view)
-        if server.reachable:
+        if server.reachable and self.random.random() < 0.3:
             server.acknowledges = not self.limit or bool(self.record and server.name in self.record.acknowledgers)
 
     # --- The servers
@@ -149,12 +151,13 @@ class World:
 
     def work(self, server):
         primary = self.primary
-        self.report(server)
+        if self.random.random() < 0.4:
+            self.report(server)
         if server is primary and server.slot.is_primary:
             self.waiting.append(next(self.numbers))
             server.data.append(self.waiting[-1])
             server.applied = len(server.data)
-        elif any(server is other for other in self.streaming()):
+        elif server in self.streaming():
             server.applied = self.random.choice([server.applied, server.applied, len(server.data)])
             server.data = list(primary.data)
         elif primary is not None and server is not primary and server.reachable and server.name not in self.agreed:
@@ -162,6 +165,8 @@ class World:
 
     def acknowledge(self):
         rule = self.primary.rule
+        if not self.waiting:
+            return
         acknowledgers = [
             replica
             for replica in self.streaming()
@@ -170,7 +175,7 @@ class World:
         for number in list(self.waiting):
             if sum(number in replica.data for replica in acknowledgers) >= rule.count:
                 self.waiting.remove(number)
-                self.acknowledged.add(number)
+                self.acknowledged = max(self.acknowledged, number)
 
     def promotable(self):
         servers = (self.servers[name] for name in sorted(self.agreed))
@@ -196,7 +201,7 @@ class World:
                 self.commit()
             if self.primary is not None and self.primary.up:
                 self.acknowledge()
-            if any(not self.acknowledged <= set(candidate.data) for candidate in self.promotable()):
+            if any(self.acknowledged not in candidate.data for candidate in self.promotable()):
                 raise Violation
             if self.primary is not None and not self.primary.up:
                 raise Crashed
@@ -233,7 +238,8 @@ class World:
             except Crashed:
                 self.primary = None
             except ClusterError as error:
-                assert error.code == "outcome-unknown"
+                if error.code != "outcome-unknown":
+                    raise
 
     def heal(self):
         self.fault_rate = 0
@@ -244,27 +250,27 @@ class World:
 @pytest.mark.parametrize("strict", [False, True], ids=["default", "strict"])
 @pytest.mark.parametrize("limit", [0, 1, 2])
 def test_every_promotable_node_has_every_acknowledged_commit_and_the_set_recovers(limit, strict, monkeypatch):
-    for seed in range(12):
+    for seed in range(SEEDS):
         world = World(seed, limit, monkeypatch, strict=strict)
         world.run(300)
         world.heal()
-        before = len(world.acknowledged)
-        world.run(150)
+        before = world.acknowledged
+        world.run(200)
         assert len(world.promotable()) == (limit + 1 if limit else len(NAMES)), seed
-        assert len(world.acknowledged) > before
+        assert world.acknowledged > before
 
 
 @pytest.mark.parametrize("bug", ["admits-all", "no-proof"])
 def test_the_model_detects_a_broken_guarantee(bug, monkeypatch):
+    runs = (World(seed, 1, monkeypatch, bug=bug).run(300) for seed in range(100))
     with pytest.raises(Violation):
-        for seed in range(200):
-            World(seed, 1, monkeypatch, bug=bug).run(300)
+        list(runs)
 
 
 def settled(monkeypatch):
     world = World(0, 1, monkeypatch)
     world.heal()
-    world.run(100)
+    world.run(200)
     (acknowledger,) = world.agreed - {world.primary.name}
     return world, world.servers[acknowledger]
 
