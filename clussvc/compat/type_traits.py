@@ -99,7 +99,12 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "Path": _PATH,
         "Clients ManageGroups": _LEVEL_2,
     },
-    "Leadership": {"": _type(Capability.QUICK_RELEASE), "CopyTimeout": _S},
+    "Leadership": {
+        "": _type(Capability.QUICK_RELEASE),
+        "CopyTimeout": _S,
+        "Asynchronous Strict SameSiteOnly MaxLagMB": {**_RELOAD, "level": 3},
+        "MaxLagMB": _MIB,
+    },
     "Message Queuing": {
         "Folder": _PATH,
         "Settings": _SETTINGS,
@@ -159,6 +164,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "": _type(Capability.NEEDS_PEERS, reloadable=True),
         "Folder Port User KeepMB ProgramFolder LogFile": _RESTART,
         "KeepMB CloneRateMB": _MIB,
+        "NeverSynchronous NeverPromoted": _RELOAD,
         "Settings BackupOptions BackupSecrets SourceOptions SourceSecrets": _SETTINGS,
         "Access": {**_TEXT, "item_start": r"(local|host\w*|include\w*)\s|#"},
         "BackupCommand BackupArchiveCommand": _COMMAND,

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.global_update.instances import primary_resources_of, replicas_of, resource_instances
+from clussvc.global_update.instances import replicas_of, resource_instances
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import has_capability
+from clussvc.resources.known_types import has_capability, type_of
 
 _DIRECTORY: Final = "Folder"
 
@@ -31,7 +31,7 @@ def replicas_used_by(config: Config, resource: Resource) -> list[Resource]:
     for group in config.parallel_groups:
         for each in config.resources_of(group.id):
             has_directory = each.private.get(_DIRECTORY) == resource.private.get(_DIRECTORY)
-            if has_directory and any(primary_resources_of(config, each)):
+            if has_directory and type_of(config, each).property_named(_DIRECTORY) and not is_reader(config, each):
                 return resource_instances(config, each)
     return []
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from clussvc.diagnostics.snapshot import about_resource
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import replicas_of
 from clussvc.global_update.updates import Batch, MoveGroup, RemovePossibleOwner, StopNode, Update
-from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.groups.switchover import running_reports
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
