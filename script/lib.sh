@@ -99,6 +99,7 @@ missing_for_all_tests() {
     command -v promtool >/dev/null || printf '%s\n' prometheus
     command -v redis-server >/dev/null || printf '%s\n' redis-server
     command -v mariadbd >/dev/null || printf '%s\n' mariadb-server
+    command -v mariadb-backup >/dev/null || printf '%s\n' mariadb-backup
     for each in cupsd:cups lpstat:cups-client kea-dhcp4:kea-dhcp4-server busybox:busybox-static rabbitmqctl:rabbitmq-server \
         mosquitto:mosquitto mosquitto_sub:mosquitto-clients nginx:nginx haproxy:haproxy rsync:rsync podman:podman curl:curl \
         qemu-system-x86_64:qemu-system-x86 chromium-headless-shell:chromium-headless-shell \

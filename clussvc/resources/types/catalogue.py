@@ -41,6 +41,8 @@ BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "IPv6 Address": ("network.ipv6_address:IPv6Address", 2),
     "Kernel NFS Share": ("shares.kernel_nfs_share:KernelNFSShare", 3),
     "Leadership": ("leadership:Leadership", 3),
+    "MariaDB Primary": ("mariadb.primary:MariaDBPrimary", 1),
+    "MariaDB Replica": ("mariadb.replica:MariaDBReplica", 1),
     "Message Queuing": ("messaging.message_queuing:MessageQueuing", 3),
     "Message Trigger": ("messaging.message_trigger:MessageTrigger", 2),
     "Mirror Replica": ("mirror.replica:MirrorReplica", 1),

@@ -1,0 +1,1 @@
+"""Replication between the MariaDB servers: both ends of it, the channel between the nodes, and cloning."""

@@ -1,0 +1,203 @@
+"""The replica's end of the replication: follows the primary, undoes manual changes, and asks for a rebuild."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, Final
+
+from clussvc.plugin.replication import Primary, is_in_sync
+from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel
+from clussvc.resources.types.mariadb.replication.upstream import Source, Upstream
+from clussvc.resources.types.mariadb.server import events, settings
+from clussvc.resources.types.mariadb.server.accounts import STREAMER, acknowledger
+from clussvc.resources.types.mariadb.server.gtid import History
+from clussvc.resources.types.mariadb.server.layout import Layout
+from clussvc.resources.types.mariadb.server.process import Server
+
+CHECK_INTERVAL_S: Final = 0.5
+RETRY_S: Final = 0.02
+CONNECT_TIMEOUT_S: Final = 1.0
+REPORT_TIMEOUT_S: Final = 4.0
+DIVERGED: Final = "diverged"
+OUTDATED: Final = "outdated"
+REBUILD_CAUSES: Final = {
+    DIVERGED: "it has transactions that the primary lacks, or is another database",
+    OUTDATED: "the primary no longer has the binary logs that it needs",
+}
+"""By the label under which the data are kept."""
+
+
+def connect(layout: Layout, address: str, timeout_s: float = IDLE_TIMEOUT_S) -> Channel:
+    """Open a channel to the primary's node."""
+    channel = Channel.connect(address, layout.peer_port, layout.secret, CONNECT_TIMEOUT_S)
+    channel.set_timeout(timeout_s)
+    return channel
+
+
+def ask_primary(layout: Layout, address: str) -> dict[str, Any]:
+    """Return the ``history`` of the primary, and whether it was ``forced``. Raises OSError if it is not the primary."""
+    with contextlib.closing(connect(layout, address, REPORT_TIMEOUT_S)) as channel:
+        channel.send({"request": "history"})
+        return channel.receive()
+
+
+class Follower:
+    """Two threads for one run of the server. One changes the replication, and the other reports to the primary."""
+
+    def __init__(self, resource: Resource, server: Server, rebuild: Callable[[str], None]) -> None:
+        """``rebuild`` is called in the follower's thread, with a key of REBUILD_CAUSES."""
+        self._resource, self._server, self._rebuild = resource, server, rebuild
+        self.upstream = Upstream(server)
+        self.lock = threading.RLock()
+        """Held while the replication or the role is changed."""
+        self.is_primary = False
+        self.leader: Primary | None = None
+        self._acknowledges = False
+        self._checked: tuple[Primary, History] | None = None
+        """The primary whose history contained this server's, and what this server had written itself by then."""
+        self._problem = ""
+        self._events: list[str] | None = None
+        self._applied_events: tuple[list[str] | None, History] = None, History()
+        self._channel: Channel | None = None
+        self._wake, self._wake_reporter, self._stopping = threading.Event(), threading.Event(), threading.Event()
+
+    def start(self) -> None:
+        """Start the threads."""
+        threading.Thread(target=self._run, name="mariadb follower", daemon=True).start()
+        threading.Thread(target=self._run_reporter, name="mariadb reporter", daemon=True).start()
+
+    def stop(self) -> None:
+        """End the threads."""
+        self._stopping.set()
+        self.follow(None)
+
+    def follow(self, leader: Primary | None) -> None:
+        """Replicate from this primary, or from none."""
+        self.leader, self._problem, self._events = leader, "", None
+        if (channel := self._channel) is not None:
+            channel.interrupt()
+        self._wake.set()
+        self._wake_reporter.set()
+
+    @property
+    def acknowledges(self) -> bool:
+        """Whether the primary wants this replica's acknowledgements."""
+        return self._acknowledges
+
+    def set_acknowledging(self, acknowledges: bool) -> None:
+        """Reconnect with or without acknowledging."""
+        self._acknowledges = acknowledges
+        self._wake.set()
+
+    def problem(self) -> str:
+        """Return why the replica does not replicate, or ""."""
+        return self._problem or self.upstream.problem()
+
+    @property
+    def _may_act(self) -> bool:
+        return self._resource.may_serve and not self._resource.suspended and self._server.runs
+
+    def _address(self, leader: Primary) -> str:
+        """Prefer the address on a network that works."""
+        address = self._resource.primary_address
+        return address if (leader.node, address) in self._resource.peer_addresses else leader.address
+
+    def _run(self) -> None:
+        pause_s, last_error = 0.0, ""
+        while not self._stopping.is_set():
+            self._wake.wait(pause_s)
+            self._wake.clear()
+            pause_s = CHECK_INTERVAL_S
+            try:
+                if self._may_act and not self._stopping.is_set() and not self._step():
+                    pause_s = RETRY_S
+                last_error = ""
+            except Exception as error:  # noqa: BLE001 -- without this thread, the replica would never follow again
+                text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
+                if text != last_error and self._may_act:
+                    self._resource.log_warning(f"following the primary: {text}")
+                last_error = text
+
+    def _step(self) -> bool:
+        """Bring the replication closer to what is wanted. Return False if there is more to do."""
+        with self.lock:
+            leader = self.leader
+            if self.is_primary:
+                return True
+            self._guard()
+            if leader is None:
+                self.upstream.hold()
+                return True
+            own = History(tuple(gtid for gtid in self._history().gtids if gtid.server == self._server.id))
+            is_checked = self._checked == (leader, own)
+            if not is_checked:
+                self.upstream.hold()
+        cause = OUTDATED if is_checked and self.upstream.lacks_binlogs() else ""
+        if not is_checked and not self._is_ancestor_of(leader):
+            cause = DIVERGED
+        if cause:
+            self._problem = REBUILD_CAUSES[cause]
+            if not is_in_sync(self._resource):
+                self._rebuild(cause)
+            return True
+        with self.lock:
+            if self.is_primary or self.leader != leader:
+                return False
+            self._checked, self._problem = (leader, own), ""
+            is_done = self.upstream.follow(self._source(leader), lambda: is_in_sync(self._resource))
+            self._copy_events()
+            return is_done or bool(self.upstream.apply_error())
+
+    def _history(self) -> History:
+        return self._server.history(self._server.control)
+
+    def _is_ancestor_of(self, leader: Primary) -> bool:
+        """Return whether the primary has everything that this server has. Data without a history are unrelated."""
+        ends, layout = self.upstream.ends(), self._server.layout
+        try:
+            answer = ask_primary(layout, self._address(leader))
+        except OSError as error:
+            self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error}"
+            raise
+        return bool(ends) and History.parse(answer["history"]).contains(ends)
+
+    def _source(self, leader: Primary) -> Source:
+        acknowledges = self._acknowledges
+        user = acknowledger(self._resource.node_name) if acknowledges else STREAMER
+        password = self._server.layout.password(user)
+        address = self._address(leader)
+        return Source(address=address, term=leader.term, user=user, password=password, acknowledge=acknowledges)
+
+    def _guard(self) -> None:
+        expected = {**settings.GUARDED, "read_only": 1, "tx_read_only": 1, "event_scheduler": 0}
+        if changed := settings.restore_variables(self._server.control, expected):
+            self._resource.report_event(f"{', '.join(changed)} is not allowed on a replica, and was set back")
+
+    def _copy_events(self) -> None:
+        """Enable the primary's events, again after every replicated write, which may have created one."""
+        wanted = self._events
+        if wanted is not None and (wanted, history := self._history()) != self._applied_events:
+            events.enable_exactly(self._server.control, wanted)
+            self._applied_events = wanted, history
+
+    def _run_reporter(self) -> None:
+        while not self._stopping.is_set():
+            self._wake_reporter.clear()
+            leader, started_s = self.leader, time.monotonic()
+            if leader is not None and self._may_act:
+                with contextlib.suppress(OSError, ClusterError):
+                    self._report_to(leader)
+            self._wake_reporter.wait(started_s + CHECK_INTERVAL_S - time.monotonic())
+
+    def _report_to(self, leader: Primary) -> None:
+        with contextlib.closing(connect(self._server.layout, self._address(leader), REPORT_TIMEOUT_S)) as channel:
+            self._channel = channel
+            channel.send({"request": "report", "node": self._resource.node_name})
+            while self.leader == leader:
+                self._events = channel.receive().get("events")
+                progress = self.upstream.progress() if self._may_act and not self._problem else None
+                channel.send(progress.encode() if progress else {})

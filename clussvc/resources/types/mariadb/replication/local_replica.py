@@ -1,0 +1,284 @@
+"""The server of one node through its life as a replica and as the primary: start, promotion, demotion and rebuild."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from enum import Enum, auto
+from typing import Final
+
+from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_aside
+from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb.replication import clone
+from clussvc.resources.types.mariadb.replication.channel import Channel, Listener
+from clussvc.resources.types.mariadb.replication.follower import REBUILD_CAUSES, Follower, ask_primary, connect
+from clussvc.resources.types.mariadb.replication.source import ReplicationSource
+from clussvc.resources.types.mariadb.server import demotion, settings
+from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
+from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
+
+ELECTION_WAIT_S: Final = 10.0
+"""How long a crashed primary waits for a successor before it recovers as if it were to be the primary again."""
+READERS_WAIT_S: Final = 1.0
+"""How long a promotion lets the locks of readers delay the relay log."""
+CLONE_RETRY_S: Final = (2.0, 10.0, 60.0, 300.0)
+REBUILDS_MAX: Final = 3
+"""Automatic rebuilds in one run of the resource. Each keeps a set of data."""
+
+
+class Recovery(Enum):
+    """What a crash recovery does with transactions that are in the binary log, but not committed in InnoDB."""
+
+    COMMIT = auto()
+    TRUNCATE = auto()
+
+
+class LocalReplica:
+    """One run of the replica resource."""
+
+    def __init__(self, resource: Resource, layout: Layout) -> None:
+        self._resource, self.layout = resource, layout
+        self.source: ReplicationSource | None = None
+        """Set while the server is the primary."""
+        self.is_restarting = True
+        """Whether the server is being started or replaced, so that it need not answer."""
+        self.is_cloning = False
+        self.server: Server
+        self.follower: Follower
+        self._started: tuple[Server, Follower | None] | None = None
+        self._donor = clone.Donor(resource)
+        self._rule = CommitRule(count=1)
+        self._clone_failures = self._rebuilds = 0
+        self._clone_at_s = 0.0
+        self._stopping = threading.Event()
+        self._listener = Listener(layout.peer_port, lambda: self.layout.secret, self._serve)
+
+    # --- Starting and stopping ------------------------------------------------------------------------------------
+
+    def start(self) -> None:
+        """Get data if there are none, and start the server as a replica."""
+        resource = self._resource
+        resource.wait_until(self._get_data, limit_ms=NO_LIMIT_MS, every_ms=50)
+        resource.clear_warning("clone")
+        deadline_s = time.monotonic() + ELECTION_WAIT_S
+        recovery = resource.wait_until(lambda: self._choose_recovery(deadline_s), limit_ms=NO_LIMIT_MS, every_ms=50)
+        self._start_server(truncate=recovery is Recovery.TRUNCATE)
+        self.follower.start()
+        self.is_restarting = False
+
+    def stop(self) -> Server | None:
+        """Stop the threads, and return the server if one was started."""
+        self._stopping.set()
+        self._listener.close()
+        if (source := self.source) is not None:
+            source.close()
+        server, follower = self._started or (None, None)
+        if follower is not None:
+            follower.stop()
+        return server
+
+    @property
+    def _primary_address(self) -> str:
+        """The address of the primary's node, if that is another one."""
+        address = self._resource.primary_address
+        return address if any(address == known for _, known in self._resource.peer_addresses) else ""
+
+    def _get_data(self) -> bool:
+        layout = self.layout
+        if layout.has_data:
+            return True
+        if not self._primary_address or is_in_sync(self._resource):
+            self._resource.report_waiting(f"a primary to clone, because {layout.data} has no database")
+        elif self._fetch():
+            self._install("incomplete")
+        return layout.has_data
+
+    def _choose_recovery(self, deadline_s: float) -> Recovery | None:
+        """Return how the server is to recover, or None if that is still open.
+
+        A crashed primary may have logged transactions that no replica has. Dropping them saves a rebuild, but also
+        drops the last acknowledged ones. It is safe only once a successor that has those no longer counts on this node.
+        """
+        if not self.layout.primary_mark.exists():
+            return Recovery.COMMIT
+        if (address := self._primary_address) and not is_in_sync(self._resource):
+            with contextlib.suppress(OSError):
+                return Recovery.COMMIT if ask_primary(self.layout, address)["forced"] else Recovery.TRUNCATE
+        is_chosen = self._resource.primary_address and not self._primary_address
+        return Recovery.COMMIT if is_chosen or time.monotonic() > deadline_s else None
+
+    def _start_server(self, *, truncate: bool) -> None:
+        resource = self._resource
+        self.server = server = Server(resource, self.layout, self._on_exit, truncate=truncate)
+        self._started = server, None
+
+        def has_recovered() -> bool:
+            if not self.is_cloning:
+                resource.report_waiting("MariaDB to start, which includes its crash recovery")
+            return not server.runs or self._stopping.is_set() or server.answers()
+
+        resource.wait_until(has_recovered, limit_ms=NO_LIMIT_MS, every_ms=50)
+        if not server.runs and truncate:
+            self._start_server(truncate=False)  # For example, the last transaction was not transactional.
+            return
+        if not server.runs:
+            raise ClusterError("start-failed", self._describe_exit())
+        server.settle()
+        self.layout.primary_mark.unlink(missing_ok=True)
+        self.follower = Follower(resource, server, self._rebuild)
+        self._started = server, self.follower
+
+    def _describe_exit(self) -> str:
+        errors = [line.partition("[ERROR] ")[2] for line in self._resource.last_output().splitlines()]
+        causes = [error for error in errors if error and error != "Aborting"][-3:]
+        if self.layout.is_full:
+            causes = [f"the disk of {self.layout.folder} is full; free some space"]
+        return "; ".join([f"mariadbd {self.server.process.describe_end()}", *causes])
+
+    def _on_exit(self) -> None:
+        if not self.is_restarting and not self._stopping.is_set() and not self.server.runs:
+            self._resource.failed(self._describe_exit())
+
+    # --- Rebuilding -----------------------------------------------------------------------------------------------
+
+    def _fetch(self) -> bool:
+        """Try to clone the primary into ``incoming``, unless an attempt has failed a short while ago."""
+        resource = self._resource
+        if time.monotonic() < self._clone_at_s:
+            return False
+        try:
+            ask_primary(self.layout, self._primary_address)
+        except OSError as error:
+            self._clone_at_s = time.monotonic() + 0.3
+            self._note_clone(f"the primary at port {self.layout.peer_port} of {self._primary_address} ({error})")
+            return False
+        try:
+            with contextlib.closing(connect(self.layout, self._primary_address)) as channel:
+                clone.fetch(resource, self.layout, channel, lambda text: self._note_clone(f"a clone: {text}"))
+        except (OSError, ClusterError) as error:
+            if not (isinstance(error, ClusterError) and error.code == "busy"):
+                self._clone_at_s = time.monotonic() + CLONE_RETRY_S[min(self._clone_failures, len(CLONE_RETRY_S) - 1)]
+                self._clone_failures += 1
+                resource.raise_warning("clone", f"the primary could not be cloned, which is tried again: {error}")
+            return False
+        self._clone_failures = 0
+        resource.clear_warning("clone")
+        return True
+
+    def _note_clone(self, subject: str) -> None:
+        if not self.is_cloning:
+            self._resource.report_waiting(subject)
+
+    def _install(self, reason: str) -> None:
+        """Replace the data with the clone, and keep whatever was there."""
+        layout = self.layout
+        if layout.data.exists() and any(layout.data.iterdir()):
+            kept = set_aside(layout.data, new_label(layout.data, reason))
+            cause = REBUILD_CAUSES.get(reason, "it had no complete database")
+            self._resource.report_event(f"the replica was cloned, because {cause}. Its data are kept in {kept}")
+        layout.primary_mark.unlink(missing_ok=True)
+        layout.incoming.rename(layout.data)
+        sync_path(layout.folder)
+
+    def _rebuild(self, reason: str) -> None:
+        """Clone the primary while the server still runs, and then restart it with the new data."""
+        resource, old = self._resource, self.follower
+        if self._rebuilds >= REBUILDS_MAX:
+            text = f"it was cloned {REBUILDS_MAX} times, and again {REBUILD_CAUSES[reason]}. Remove the cause"
+            resource.raise_warning("clone", f"{text}, and restart the resource")
+            return
+        self.is_cloning = True
+        try:
+            if not self._fetch():
+                return
+            with old.lock:
+                if old.is_primary or is_in_sync(resource) or self._stopping.is_set():
+                    return
+                self.is_restarting = True
+            self._rebuilds += 1
+            self._replace_server(old, reason)
+        except (OSError, ClusterError) as error:
+            if not self.is_restarting:
+                raise
+            resource.failed(f"the rebuild failed: {error}")
+        finally:
+            self.is_cloning = False
+
+    def _replace_server(self, old: Follower, reason: str) -> None:
+        self.server.shut_down()
+        if self.server.process.wait(self._resource.pending_timeout_ms) is None:
+            self.server.kill()
+            self.server.process.wait(NO_LIMIT_MS)
+        self._install(reason)
+        self._start_server(truncate=False)
+        self.is_restarting = False
+        self.follower.set_acknowledging(old.acknowledges)
+        self.follower.follow(old.leader)
+        self.follower.start()
+        old.stop()
+
+    # --- The primary role -----------------------------------------------------------------------------------------
+
+    def set_rule(self, rule: CommitRule) -> None:
+        """Apply the rule. Before the promotion it is only noted, because it would also block the relay log."""
+        self._rule = rule
+        if (source := self.source) is not None:
+            source.set_rule(rule)
+
+    def promote(self) -> None:
+        """Apply the relay log, and accept writes."""
+        follower, server = self.follower, self.server
+        follower.follow(None)
+        with follower.lock:
+            if self.is_restarting:
+                raise ClusterError("not-a-candidate", "the replica is being rebuilt")
+            self._drain()
+            follower.upstream.forget()
+            follower.is_primary = True
+            if not server.history(server.control):
+                # An empty history would be the ancestor of every database.
+                server.control.query("SET STATEMENT sql_log_bin = 1 FOR FLUSH PRIVILEGES")
+            self.layout.primary_mark.touch()
+            source = ReplicationSource(self._resource, server)
+            source.set_rule(self._rule)
+            self.source = source
+            server.control.query("SET GLOBAL read_only = 0, tx_read_only = 0")
+            self.schedule_events()
+
+    def schedule_events(self) -> None:
+        """Switch the primary's event scheduler as Settings says."""
+        self.server.control.query("SET GLOBAL event_scheduler = %s", int(settings.runs_events(self.layout)))
+
+    def _drain(self) -> None:
+        upstream, readers_until_s = self.follower.upstream, time.monotonic() + READERS_WAIT_S
+        while not upstream.hold():
+            if time.monotonic() > readers_until_s:
+                if error := upstream.apply_error() or upstream.missing_backlog():
+                    raise ClusterError("not-a-candidate", f"the replica cannot apply what it has received: {error}")
+                demotion.disconnect_clients(self.server.control)
+            if self._stopping.wait(0.002):
+                raise ClusterError("not-permitted", "the replica is being stopped")
+
+    def demote(self) -> None:
+        """End all writes. The replicas stay connected."""
+        self._donor.abort()
+        demotion.stop_writes(self.server.probe)
+        source, self.source = self.source, None
+        if source is not None:
+            source.close()
+        self.layout.primary_mark.unlink(missing_ok=True)
+        self.follower.is_primary = False
+
+    def _serve(self, channel: Channel) -> None:
+        """Answer a request from another node. A node that is not the primary closes the channel."""
+        request, source = channel.receive(), self.source
+        if source is None or self._resource.suspended:
+            return
+        if request["request"] == "report":
+            source.serve(request["node"], channel)
+        elif request["request"] == "history":
+            history = self.server.history(self.server.control)
+            channel.send({"history": str(history), "forced": self.layout.forced_mark.exists()})
+        elif request["request"] == "clone":
+            self._donor.serve(self.server, channel)

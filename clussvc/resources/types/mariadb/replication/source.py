@@ -1,0 +1,175 @@
+"""The primary's end of the replication: whom commits wait for, and how far the replicas have come."""
+
+from __future__ import annotations
+
+import threading
+import time
+from dataclasses import dataclass
+from typing import Final
+
+from clussvc.plugin.replication import CommitRule, Observation, ReplicaConnection
+from clussvc.plugin.types import Resource
+from clussvc.resources.types.mariadb.replication.channel import Channel
+from clussvc.resources.types.mariadb.replication.progress import BinlogMeter, Progress
+from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server.accounts import ACKNOWLEDGER_PREFIX
+from clussvc.resources.types.mariadb.server.gtid import History
+from clussvc.resources.types.mariadb.server.process import Server
+
+ANSWER_WAIT_S: Final = 0.02
+"""How long a poll waits for the replicas' answers. A later answer counts at the next poll."""
+ANSWER_LIFETIME_S: Final = 2.0
+STRANGER_CHECK_S: Final = 2.0
+_STATUS: Final = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master%'"
+_DUMPS: Final = "SELECT user FROM information_schema.processlist WHERE command IN ('Binlog Dump', 'Killed')"
+_WAITING: Final = "SELECT query_id FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'"
+
+
+@dataclass(slots=True, kw_only=True)
+class _Link:
+    """The channel from one replica's node."""
+
+    asked: bool = True
+    progress: Progress | None = None
+    answered_s: float = 0.0
+
+
+class ReplicationSource:
+    """One term of the local server as the primary."""
+
+    def __init__(self, resource: Resource, server: Server) -> None:
+        self._resource, self._server, self._sql = resource, server, server.control
+        self.rule = CommitRule(count=1)
+        self.events: tuple[str, ...] | None = None
+        """The enabled scheduled events, for the replicas."""
+        self._meter = BinlogMeter(server.layout.data)
+        self._links: dict[str, _Link] = {}
+        self._changed = threading.Condition()
+        self._is_over = False
+        self._counters: dict[str, int] = {}
+        self._released = 0
+        self._stranger_check_s = 0.0
+
+    def close(self) -> None:
+        """End the channels of the replicas."""
+        with self._changed:
+            self._is_over = True
+            self._changed.notify_all()
+
+    def serve(self, node: str, channel: Channel) -> None:
+        """Ask a replica's node for its progress at every poll, until the term is over."""
+        link = self._links[node] = _Link()
+        try:
+            while not self._is_over and self._links.get(node) is link:
+                channel.send({"events": self.events})
+                message = channel.receive()
+                with self._changed:
+                    link.progress = Progress.decode(message) if message else None
+                    link.asked, link.answered_s = False, time.monotonic()
+                    self._changed.notify_all()
+                    self._changed.wait_for(lambda: link.asked or self._is_over, ANSWER_LIFETIME_S)
+        finally:
+            with self._changed:
+                if self._links.get(node) is link:
+                    del self._links[node]
+
+    def set_rule(self, rule: CommitRule) -> None:
+        """Make commits wait as the rule says. MariaDB itself knows only whether to wait for one replica or for none."""
+        assert rule.count <= 1
+        assert len(rule.replicas) <= 1
+        if rule.count:
+            settings.restore_variables(self._sql, settings.GUARDED)
+            if self._status()["status"] == "OFF":
+                # It may be enabled, and have fallen back to asynchronous replication.
+                self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+                self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 1")
+        else:
+            # First, because a waiting GRANT holds the locks of the account tables.
+            self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+        self.rule, self._counters = rule, {}
+        self._server.accounts.admit(self._server.layout, rule.replicas)
+
+    def observe(self) -> Observation:
+        """Poll the server and the replicas' nodes."""
+        written = self._meter.written()
+        position = self._server.history(self._sql).position
+        reports = self._collect()
+        replicas = []
+        for node, progress in reports.items():
+            confirmed = written if progress.received.contains(position) else self._meter.count(progress.received_at)
+            replayed = confirmed if progress.applied_at is None else self._meter.count(progress.applied_at)
+            connection = ReplicaConnection(
+                name=node, confirmed=confirmed, replayed=min(replayed, confirmed), acknowledges=progress.acknowledges
+            )
+            replicas.append(connection)
+        received = [reports[node].received for node in self.rule.replicas & reports.keys()]
+        connecting = self._links.keys() - reports.keys()
+        return Observation(written=written, replicas=replicas, connecting=connecting, has_rule=self._check(received))
+
+    def _collect(self) -> dict[str, Progress]:
+        with self._changed:
+            links = dict(self._links)
+            responsive = [link for link in links.values() if not link.asked]
+            for link in responsive:
+                link.asked = True
+            self._changed.notify_all()
+            self._changed.wait_for(lambda: not any(link.asked for link in responsive), ANSWER_WAIT_S)
+            oldest_s = time.monotonic() - ANSWER_LIFETIME_S
+            return {
+                node: link.progress
+                for node, link in links.items()
+                if link.progress is not None and link.progress.source == self._server.id and link.answered_s > oldest_s
+            }
+
+    def _status(self) -> dict[str, str]:
+        rows = self._sql.query(_STATUS)
+        return {row["Variable_name"].removeprefix("Rpl_semi_sync_master_"): row["Value"] for row in rows}
+
+    def _check(self, received: list[History]) -> bool:
+        """Return whether the server has followed the rule since the last poll, and correct its settings."""
+        changed = settings.restore_variables(self._sql, settings.GUARDED)
+        if changed:
+            self._resource.report_event(f"{', '.join(changed)} would break the guarantees, and was set back")
+        status = self._status()
+        if not self.rule.count:
+            return status["status"] == "OFF"
+        before = self._counters
+        self._counters = now = {name: int(status[name]) for name in ("yes_tx", "no_tx", "wait_sessions")}
+        if status["status"] == "OFF" or self._has_stranger(int(status["clients"])):
+            return False
+        if before and now["no_tx"] > before["no_tx"]:
+            if not self._released:
+                self._resource.report_event("a commit stopped waiting for the replica, for example because of KILL")
+                return False
+            self._released = 0
+        if before.get("wait_sessions") and now["wait_sessions"] and now["yes_tx"] == before["yes_tx"]:
+            self._release_received(received)
+        return True
+
+    def _has_stranger(self, clients: int) -> bool:
+        """Return whether a replica acknowledges that has no account for that. The answer is True only now and then."""
+        if clients <= len(self.rule.replicas):
+            self._resource.clear_warning("durability:acknowledger")
+            return False
+        if time.monotonic() < self._stranger_check_s:
+            return False
+        self._stranger_check_s = time.monotonic() + STRANGER_CHECK_S
+        admitted = sum(row["user"].startswith(ACKNOWLEDGER_PREFIX) for row in self._sql.query(_DUMPS))
+        if int(self._status()["clients"]) <= admitted:
+            return False
+        self._resource.raise_warning(
+            "durability:acknowledger",
+            "another replica acknowledges commits in place of the one that is in sync, so a failover can lose them."
+            " Set rpl_semi_sync_slave_enabled=OFF on replicas outside the cluster, and restart their replication",
+        )
+        return True
+
+    def _release_received(self, received: list[History]) -> None:
+        """End the wait of commits that the acknowledger has. It does not repeat an acknowledgement that was lost."""
+        waiting = self._sql.query(_WAITING)
+        position = self._server.history(self._sql).position
+        if not any(history.contains(position) for history in received):
+            return
+        for row in waiting:
+            self._released += 1
+            self._sql.kill("QUERY ID", row["query_id"])

@@ -1,0 +1,257 @@
+"""The replication threads of a local replica: where it receives from, and what it has received."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from clussvc.resources.types.mariadb.replication.progress import Progress
+from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server.gtid import History
+from clussvc.resources.types.mariadb.server.process import Server
+from clussvc.resources.types.mariadb.server.relay_log import find_backlog
+from clussvc.resources.types.mariadb.server.session import Row
+
+RETRY_S: Final = 2.0
+"""The pause before a replication thread that has failed is started again."""
+BINLOG_UNAVAILABLE: Final = 1236
+LAG_S_MAX: Final = 10
+"""A move to a replica that needs longer to apply its relay log is refused."""
+_ACKS: Final = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_slave_status'"
+_FILTERS: Final = ("Do_DB", "Ignore_DB", "Do_Table", "Ignore_Table", "Wild_Do_Table", "Wild_Ignore_Table")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Source:
+    """A server to replicate from. The term is part of it, because a new primary has new accounts."""
+
+    address: str
+    term: int
+    user: str
+    password: str = field(repr=False)
+    acknowledge: bool
+
+
+class Upstream:
+    """Controls the replication of one run of the server. Only the queries may be called by several threads."""
+
+    def __init__(self, server: Server) -> None:
+        self._server, self._sql = server, server.control
+        self._source: Source | None = None
+        self._retry_at_s = 0.0
+        backlog = find_backlog(server.layout.data, server.history(self._sql))
+        self._received = backlog.end if backlog else History()
+
+    @property
+    def source(self) -> Source | None:
+        """The server that the replica was last pointed at, unless it holds."""
+        return self._source
+
+    def ends(self) -> History:
+        """Return the newest applied and received transactions. A history that contains them has all its data."""
+        return self._server.history(self._sql).position | self._received
+
+    def progress(self) -> Progress | None:
+        """Query how far the replica has come. None if it does not replicate."""
+        probe, source = self._server.probe, self._source
+        status = probe.row("SHOW SLAVE STATUS")
+        if source is None or (status.get("Slave_IO_Running"), status.get("Slave_SQL_Running")) != ("Yes", "Yes"):
+            return None
+        if _problem(status) or self._server.layout.is_full:
+            return None
+        received_at = status["Master_Log_File"], status["Read_Master_Log_Pos"]
+        applied_at = status["Relay_Master_Log_File"], status["Exec_Master_Log_Pos"]
+        received = History.parse(status["Gtid_IO_Pos"])
+        is_applied = applied_at == received_at or self._server.history(probe).contains(received)
+        return Progress(
+            source=status["Master_Server_Id"],
+            acknowledges=source.acknowledge
+            and status["Master_User"] == source.user
+            and probe.row(_ACKS)["Value"] == "ON",
+            received=received,
+            received_at=received_at,
+            applied_at=None if is_applied else applied_at,
+        )
+
+    def problem(self) -> str:
+        """Query why the replica does not replicate; "" if it does."""
+        layout, connections = self._server.layout, self._server.probe.query("SHOW ALL SLAVES STATUS")
+        if layout.is_full:
+            return f"the disk of {layout.folder} is full; free some space"
+        if any(row["Connection_name"] for row in connections):
+            return "it has a second source, but multi-source replication is not supported; remove that"
+        for status in connections:
+            if problem := _problem(status):
+                return problem
+            if (status["Seconds_Behind_Master"] or 0) > LAG_S_MAX:
+                return f"it applies transactions more than {LAG_S_MAX} s late"
+            if status["Slave_IO_Running"] == "Yes":
+                return ""
+        return "it is not connected to the primary"
+
+    def apply_error(self) -> str:
+        """Query why the SQL thread has failed; "" if it has not."""
+        return _apply_error(self._server.probe.row("SHOW SLAVE STATUS"))
+
+    def missing_backlog(self) -> str:
+        """Query whether received transactions have disappeared, and say so."""
+        server = self._server
+        if server.probe.row("SHOW SLAVE STATUS").get("Slave_SQL_Running") == "Yes":
+            return ""
+        return "" if find_backlog(server.layout.data, server.history(server.probe)) else "its relay log was removed"
+
+    def lacks_binlogs(self) -> bool:
+        """Query whether the source has refused the replica's position, usually because its logs were purged."""
+        status = self._server.probe.row("SHOW SLAVE STATUS")
+        return self._source is not None and status.get("Last_IO_Errno") == BINLOG_UNAVAILABLE
+
+    def hold(self) -> bool:
+        """Stop receiving, and keep applying. Return whether everything that was received is applied."""
+        status = self._status()
+        if status.get("Slave_IO_Running", "No") != "No":
+            self._stop_receiving()
+            status = self._status()
+        self._source = None
+        if self._server.history(self._sql).contains(self._received):
+            return True
+        if status.get("Slave_SQL_Running") == "Yes":
+            return bool(self._sql.value("SELECT MASTER_GTID_WAIT(%s, 0.05) = 0", str(self._received)))
+        if self._may_retry():
+            self._replay()
+        return False
+
+    def follow(self, source: Source, keeps_received: Callable[[], bool]) -> bool:
+        """Replicate from ``source``, and repair what has stopped. Return False if it must be called again.
+
+        Changing the source discards the relay log. That is applied first if the cluster counts on it.
+        """
+        status = self._status()
+        if source == self._source and self._is_configured(source, status):
+            if status["Slave_IO_Running"] != "No":
+                if status["Slave_SQL_Running"] == "No" and self._may_retry():
+                    self._start("SQL_THREAD")
+                return True
+            if status["Last_IO_Errno"] and not self._may_retry():
+                return True
+        if not self.hold() and keeps_received():
+            return False
+        self._attach(source)
+        self._retry_at_s = time.monotonic() + RETRY_S
+        return True
+
+    def forget(self) -> None:
+        """Remove the replication before a promotion. Everything must have been applied."""
+        self._sql.query("STOP SLAVE")
+        self._sql.query("RESET SLAVE ALL")
+        self._source, self._received = None, History()
+
+    def _status(self) -> Row:
+        status = self._sql.row("SHOW SLAVE STATUS")
+        self._received = (self._received | History.parse(status.get("Gtid_IO_Pos") or "")).position
+        return status
+
+    def _may_retry(self) -> bool:
+        if time.monotonic() < self._retry_at_s:
+            return False
+        self._retry_at_s = time.monotonic() + RETRY_S
+        return True
+
+    def _is_configured(self, source: Source, status: Row) -> bool:
+        actual = [status.get(name) for name in ("Master_Host", "Master_Port", "Master_User", "Using_Gtid", "SQL_Delay")]
+        if actual != [source.address, self._server.layout.port, source.user, "Slave_Pos", 0]:
+            return False
+        return bool(self._sql.value("SELECT @@global.rpl_semi_sync_slave_enabled")) == source.acknowledge
+
+    def _attach(self, source: Source) -> None:
+        sql, layout = self._sql, self._server.layout
+        sql.query("STOP SLAVE")
+        sql.query("RESET SLAVE ALL")
+        self._received = History()
+        # A server that waits for acknowledgements also does so for the transactions that it replicates.
+        sql.query(
+            "SET GLOBAL rpl_semi_sync_master_enabled = 0, rpl_semi_sync_slave_enabled = %s, relay_log_purge = 1",
+            int(source.acknowledge),
+        )
+        position = self._server.history(sql).position
+        if History.parse(sql.value("SELECT @@global.gtid_slave_pos")) != position:
+            sql.query("SET GLOBAL gtid_slave_pos = %s", str(position))
+        sql.query(
+            "CHANGE MASTER TO master_host = %s, master_port = %s, master_user = %s, master_password = %s,"
+            " master_ssl = %s, master_ssl_verify_server_cert = 0, master_use_gtid = slave_pos, master_delay = 0,"
+            " master_connect_retry = 1, master_heartbeat_period = 2",
+            *(source.address, layout.port, source.user, source.password, int("ssl_cert" in settings.wanted(layout))),
+        )
+        self._start("")
+        self._source = source
+
+    def _replay(self) -> None:
+        """Apply the relay log by file and offset. With both threads stopped, a start by GTID would discard it."""
+        backlog = find_backlog(self._server.layout.data, self._server.history(self._sql))
+        if backlog is not None:
+            self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+            self._sql.query(
+                "CHANGE MASTER TO master_host = 'relay-log.invalid', master_use_gtid = no, master_delay = 0,"
+                " relay_log_file = %s, relay_log_pos = %s",
+                *(backlog.file, backlog.offset),
+            )
+            self._start("SQL_THREAD")
+
+    def _start(self, thread: str) -> None:
+        """Start replication threads. They inherit the default that keeps privileged users from writing."""
+        self._sql.query("SET GLOBAL TRANSACTION READ WRITE")
+        try:
+            self._sql.query(f"START SLAVE {thread}")
+        finally:
+            self._sql.query("SET GLOBAL TRANSACTION READ ONLY")
+
+    def _stop_receiving(self) -> None:
+        """Stop the I/O thread at once.
+
+        A semi-synchronous one says goodbye to its primary over a new connection, and waits a second for one that is
+        dead. The server interrupts that thread with SIGUSR1, but only every two seconds. This sends it more often.
+        """
+        thread = self._sql.value("SELECT tid FROM information_schema.processlist WHERE command = 'Slave_IO'")
+        stopped = threading.Event()
+        if thread:
+            arguments = (self._server.process.pid, int(thread), stopped)
+            threading.Thread(target=_interrupt, args=arguments, name="mariadb interrupt", daemon=True).start()
+        try:
+            self._sql.query("STOP SLAVE IO_THREAD")
+        finally:
+            stopped.set()
+
+
+def _interrupt(process: int, thread: int, stopped: threading.Event) -> None:
+    """Signal a thread until ``stopped``, provided that it belongs to the server and has a handler."""
+    with contextlib.suppress(OSError):
+        while not stopped.wait(0.003):
+            status = Path(f"/proc/{process}/task/{thread}/status").read_text(encoding="utf-8")
+            caught = int(status.partition("SigCgt:")[2].split()[0], 16)
+            if not caught >> (signal.SIGUSR1 - 1) & 1:
+                return
+            os.kill(thread, signal.SIGUSR1)  # Linux prefers the thread whose id is given.
+
+
+def _apply_error(status: Row) -> str:
+    if not status.get("Last_SQL_Errno") or status["Slave_SQL_Running"] != "No":
+        return ""
+    # The rest of the text can hold the statement, with users' data or passwords.
+    text = status["Last_SQL_Error"].partition(" on query.")[0].partition(", Error_code")[0]
+    return f"its SQL thread has stopped with error {status['Last_SQL_Errno']}: {text}"
+
+
+def _problem(status: Row) -> str:
+    if error := _apply_error(status):
+        return error
+    if any(status[f"Replicate_{name}"] for name in _FILTERS):
+        return "it has replication filters; remove them, and rebuild it"
+    if status["Last_IO_Errno"] and status["Slave_IO_Running"] != "Yes":
+        return f"it cannot receive from the primary: {status['Last_IO_Error'].rpartition('message: ')[2][:200]}"
+    return ""

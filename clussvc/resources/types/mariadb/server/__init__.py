@@ -1,0 +1,1 @@
+"""The MariaDB server of one node: its files, settings, process, sessions and accounts."""

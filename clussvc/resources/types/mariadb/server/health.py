@@ -1,0 +1,50 @@
+"""Conditions of a running server that a query does not show."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+import time
+from pathlib import Path
+from typing import Final
+
+PROBE_INTERVAL_S: Final = 2.0
+STALL_TIMEOUT_S: Final = 20.0
+_SYSTEM_DATABASES: Final = ("mysql", "sys", "performance_schema")
+
+
+class WriteProbe:
+    """Detects a disk that has stopped completing writes. Each write runs in a thread, which may never return."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._thread: threading.Thread | None = None
+        self._started_s = 0.0
+
+    def restart_clock(self) -> None:
+        """Do not count the time until now."""
+        self._started_s = time.monotonic()
+
+    def is_stalled(self) -> bool:
+        """Return whether a write has been pending for too long, and start the next one when it is due."""
+        waited_s = time.monotonic() - self._started_s
+        if self._thread is not None and self._thread.is_alive():
+            return waited_s > STALL_TIMEOUT_S
+        if waited_s > PROBE_INTERVAL_S:
+            self.restart_clock()
+            self._thread = threading.Thread(target=self._write, name="mariadb write probe", daemon=True)
+            self._thread.start()
+        return False
+
+    def _write(self) -> None:
+        with contextlib.suppress(OSError), open(os.open(self._path, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+            os.pwrite(file.fileno(), b"\n", 0)
+            os.fdatasync(file.fileno())
+
+
+def nontransactional_tables(data: Path) -> list[str]:
+    """Return the users' MyISAM and Aria tables, by the names of their files."""
+    databases = [path for path in data.iterdir() if path.is_dir() and path.name not in _SYSTEM_DATABASES]
+    files = (path for database in databases for path in database.glob("*.M[YA]D"))
+    return sorted(f"{path.parent.name}.{path.stem}" for path in files if not path.name.startswith("#sql"))

@@ -1,0 +1,136 @@
+"""One run of the local server, from its start to its exit."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+import shutil
+import signal
+import threading
+from collections.abc import Callable
+from typing import Final
+
+from clussvc.plugin.types import ClusterError, Resource
+from clussvc.resources.types.mariadb.server import settings
+from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_statements
+from clussvc.resources.types.mariadb.server.gtid import History
+from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
+from clussvc.resources.types.mariadb.server.session import ADMIN, Session, SqlError
+
+CLONED_HISTORY: Final = "clussvc-history"
+"""The file in a fresh clone that holds its history until the server has stored it."""
+NO_LIMIT_MS: Final = 7 * 24 * 3_600_000
+_HISTORY: Final = "SELECT @@global.gtid_binlog_state AS logged, @@global.gtid_slave_pos AS applied"
+_FIRST_SERVER_ID: Final = 1 << 16
+"""Lower ids are left to servers outside the cluster."""
+
+
+def write_files(layout: Layout) -> None:
+    """Write the option files of the server and of mariadb-backup, and the statements that run before any login."""
+    client = {"user": ADMIN, "password": layout.password(ADMIN), "socket": layout.socket}
+    lines = [settings.option_line(name, value) for name, value in client.items()]
+    statements = ["SET sql_log_bin = 0", *admin_statements(layout), "SET GLOBAL TRANSACTION READ ONLY"]
+    layout.write(layout.config, settings.option_file(layout))
+    layout.write(layout.folder / "backup.cnf", "\n".join(["[client]", *lines, ""]))
+    layout.write(layout.folder / "start.sql", "".join(f"{statement};\n" for statement in statements))
+
+
+def create_database(resource: Resource, layout: Layout) -> None:
+    """Create an empty database. An interruption leaves no data directory."""
+    shutil.rmtree(layout.incoming, ignore_errors=True)
+    layout.make_directory(layout.incoming)
+    fixed_at_creation = ("innodb_page_size", "innodb_data_file_path", "lower_case_table_names")
+    options = [f"--{name}={value}" for name, value in settings.wanted(layout).items() if name in fixed_at_creation]
+    words = [layout.program("mariadb-install-db"), "--no-defaults", f"--datadir={layout.incoming}", *options]
+    words += ["--skip-test-db", "--skip-name-resolve", f"--auth-root-socket-user={layout.user}"]
+    done = resource.run(words, user=layout.user, limit_ms=150_000)
+    if done.status:
+        raise ClusterError("no-data", f"no database could be created in {layout.folder}: {done.output[:600]}")
+    layout.incoming.rename(layout.data)
+    sync_path(layout.folder)
+
+
+class Server:
+    """The process, and the cluster's two sessions with it."""
+
+    def __init__(self, resource: Resource, layout: Layout, on_exit: Callable[[], None], *, truncate: bool) -> None:
+        """Start the server. With ``truncate``, its crash recovery drops the transactions that it had not committed."""
+        write_files(layout)
+        # These files are not crash-safe. The relay log is read without them.
+        for name in ("master.info", "relay-log.info"):
+            (layout.data / name).unlink(missing_ok=True)
+        self.layout = layout
+        """Replaced when the properties are reloaded."""
+        self.id = _FIRST_SERVER_ID + secrets.randbelow((1 << 31) - _FIRST_SERVER_ID)
+        self.control = Session(layout.socket, self._password)
+        """For changes, which may have to wait."""
+        self.probe = Session(layout.socket, self._password)
+        """For reports and health checks."""
+        self.accounts = Accounts(self.control)
+        self._options = settings.wanted(layout)
+        self._static: set[str] = set()
+        words = [layout.program("mariadbd"), f"--defaults-file={layout.config}", f"--server-id={self.id}"]
+        words += [f"--init-file={layout.folder / 'start.sql'}", *(["--init-rpl-role=SLAVE"] if truncate else [])]
+        self.process = resource.start_process(words, user=layout.user, essential=False)
+        threading.Thread(target=self._await_exit, args=(on_exit,), name="mariadb exit", daemon=True).start()
+
+    def _password(self) -> str:
+        return self.layout.password(ADMIN)
+
+    def _await_exit(self, on_exit: Callable[[], None]) -> None:
+        while self.process.wait(3_600_000) is None:
+            continue
+        on_exit()
+        self.control.close()
+        self.probe.close()
+
+    @property
+    def runs(self) -> bool:
+        """Whether the process exists."""
+        return self.process.ended is None
+
+    def answers(self) -> bool:
+        """Return whether the crash recovery is over. A refusal of the cluster's login is an answer too."""
+        try:
+            self.control.query("DO 1")
+            self.probe.query("DO 1")
+        except SqlError as error:
+            return error.is_answer
+        return True
+
+    def settle(self) -> None:
+        """Give new data their history, and create the accounts."""
+        cloned = self.layout.data / CLONED_HISTORY
+        if cloned.exists():
+            history = History.parse(cloned.read_text(encoding="ascii"))
+            self.control.query("RESET MASTER")
+            self.control.query("SET GLOBAL gtid_binlog_state = %s", str(history))
+            self.control.query("SET GLOBAL gtid_slave_pos = %s", str(history.position))
+            self.control.query("FLUSH LOCAL ENGINE LOGS")
+            cloned.unlink()
+            sync_path(self.layout.data)
+        elif not self.control.row(_HISTORY)["logged"]:
+            # Adopted or restored data have no binary log. The position in their tables is that of another life.
+            self.control.query("SET GLOBAL gtid_slave_pos = ''")
+        self.accounts.repair(self.layout)
+
+    def reconfigure(self, layout: Layout) -> list[str]:
+        """Apply a new password and new settings. Return the settings that differ from those in effect."""
+        old, new, self.layout = settings.wanted(self.layout), settings.wanted(layout), layout
+        self._static.update(settings.apply_changes(self.control, old, new))
+        self.accounts.repair(layout)
+        write_files(layout)
+        return sorted(name for name in self._static if new.get(name) != self._options.get(name))
+
+    def history(self, session: Session) -> History:
+        """Return the transactions that the server has applied or written."""
+        return History.parse(*session.row(_HISTORY).values())
+
+    def shut_down(self) -> None:
+        """Begin a clean shutdown."""
+        self.process.send_signal(signal.SIGTERM)
+
+    def kill(self) -> None:
+        """Kill the server. Unlike a shutdown, that cannot complete a commit that waits for a replica."""
+        with contextlib.suppress(ProcessLookupError):
+            self.process.send_signal(signal.SIGKILL)

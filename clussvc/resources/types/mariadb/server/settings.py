@@ -1,0 +1,207 @@
+"""The server's options: those that the guarantees need, the defaults, and the property ``Settings``."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from clussvc.plugin.types import ClusterError, Trial
+from clussvc.resources.types.mariadb.server.layout import Layout
+from clussvc.resources.types.mariadb.server.session import Session, SqlError
+
+GUARDED: Final[Mapping[str, int | str]] = {
+    "sync_binlog": 1,
+    "sync_relay_log": 1,
+    "innodb_flush_log_at_trx_commit": 1,
+    "gtid_strict_mode": 1,
+    "binlog_format": "ROW",
+    "rpl_semi_sync_master_wait_point": "AFTER_SYNC",
+    "rpl_semi_sync_master_wait_no_slave": 1,
+    "rpl_semi_sync_master_timeout": 4_000_000_000_000,
+    "rpl_semi_sync_slave_delay_master": 0,
+}
+"""The dynamic variables on which the guarantees rest. They are set back if somebody changes them."""
+FIXED: Final[Mapping[str, int | str]] = {
+    "read_only": 1,
+    "skip_slave_start": 1,
+    "log_bin": "binlog",
+    "log_slave_updates": 1,
+    "relay_log": "relaylog",
+    "relay_log_recovery": 0,
+    "rpl_semi_sync_slave_kill_conn_timeout": 1,
+}
+DEFAULTS: Final[Mapping[str, str]] = {
+    "character_set_server": "utf8mb4",
+    "skip_name_resolve": "ON",
+    "binlog_expire_logs_seconds": "604800",
+    "max_binlog_size": "128M",
+    "slave_net_timeout": "10",
+    "max_connect_errors": "4294967295",
+}
+"""Settings may override these."""
+
+_REFUSED: Final[Mapping[str, str]] = {
+    " ".join(GUARDED): "a failover could lose commits with another value",
+    "rpl_semi_sync_master_enabled rpl_semi_sync_slave_enabled init_rpl_role server_id read_only skip_slave_start"
+    " transaction_read_only tx_read_only log_bin log_bin_index log_basename log_slave_updates relay_log relay_log_index"
+    " relay_log_info_file relay_log_purge relay_log_recovery master_info_file init_file init_slave gtid_domain_id"
+    " rpl_semi_sync_slave_kill_conn_timeout binlog_storage_engine": "the cluster manages the replication",
+    "datadir socket pid_file port user chroot skip_networking bind_address log_error": (
+        "it follows from the properties Folder, Port and User"
+    ),
+    "innodb_data_home_dir innodb_log_group_home_dir innodb_undo_directory aria_log_dir_path": (
+        "all data must be in Folder, so that they can be cloned and kept together"
+    ),
+    "binlog_do_db binlog_ignore_db replicate_do_db replicate_do_table replicate_ignore_db replicate_ignore_table"
+    " replicate_wild_do_table replicate_wild_ignore_table replicate_rewrite_db replicate_same_server_id"
+    " replicate_events_marked_for_skip slave_skip_errors slave_exec_mode sql_slave_skip_counter": (
+        "the replicas would differ from the primary"
+    ),
+    "gtid_ignore_duplicates": "multi-primary and multi-source replication are not supported",
+    "encrypt_binlog": "the cluster must read the relay log after a crash",
+    "skip_grant_tables innodb_read_only innodb_force_recovery bootstrap help version": "the server could not replicate",
+}
+_UNSAFE_VALUES: Final[Mapping[str, str]] = {
+    "innodb_flush_method": "nosync|littlesync|2|3",
+    "innodb_doublewrite": "off|false|0",
+    "default_storage_engine": "(?!innodb$).*",
+    "innodb": "off|false|0",
+    "debug_no_sync": "on|true|1",
+}
+_NAME: Final = re.compile(r"[a-z][a-z0-9_.]*")
+_MODIFIERS: Final = re.compile(r"^((loose|maximum|autoset|enable|disable|skip)_)+")
+_SIZE: Final = re.compile(r"(\d+)([kmgt]?)", re.IGNORECASE)
+_UNKNOWN_VARIABLE: Final = 1193
+_READ_ONLY_VARIABLE: Final = 1238
+
+
+def parse(settings: Iterable[str]) -> dict[str, str]:
+    """Return the values by name, which is spelled as in SQL."""
+    pairs = (setting.partition("=") for setting in settings if setting.strip())
+    return {name.strip().lower().replace("-", "_"): _unquoted(value.strip()) for name, _, value in pairs}
+
+
+def _unquoted(value: str) -> str:
+    return value[1:-1] if len(value) > 1 and value[0] == value[-1] and value[0] in "'\"" else value
+
+
+def is_on(value: str) -> bool:
+    """Return whether the value of a Boolean option is true."""
+    return value.lower() in ("1", "on", "true")
+
+
+def refusal(name: str, value: str) -> str:
+    """Return why the setting is not allowed, or "". The server also accepts abbreviations and prefixes."""
+    bare = _MODIFIERS.sub("", name)
+    if bare.startswith("wsrep"):
+        return "Galera is not supported"
+    for names, reason in _REFUSED.items():
+        if any(_MODIFIERS.sub("", refused).startswith(bare) for refused in names.split()):
+            return reason
+    effective = "off" if re.search("(^|_)(skip|disable)_", name) else value.lower()
+    if any(known.startswith(bare) and re.fullmatch(unsafe, effective) for known, unsafe in _UNSAFE_VALUES.items()):
+        return "a crash could lose or damage committed data"
+    return ""
+
+
+def problems(settings: Iterable[str]) -> list[str]:
+    """Return a sentence for each setting that is malformed or would break a guarantee."""
+    sentences = []
+    for setting in filter(str.strip, settings):
+        ((name, value),) = parse([setting]).items()
+        if "=" not in setting or not _NAME.fullmatch(name) or not setting.isprintable():
+            sentences.append(f"Settings has {setting!r}; write NAME=VALUE on one line, such as max_connections=500")
+        elif reason := refusal(name, value):
+            sentences.append(f"Settings must not set {name}, because {reason}. Remove it")
+    return sentences
+
+
+def wanted(layout: Layout) -> dict[str, str]:
+    """Return the defaults with the administrator's settings."""
+    chosen = parse(layout.settings)
+    defaults = dict(DEFAULTS)
+    if "expire_logs_days" in chosen:
+        del defaults["binlog_expire_logs_seconds"]
+    if "collation_server" in chosen:
+        defaults["character_set_server"] = chosen["collation_server"].partition("_")[0]
+    return defaults | chosen
+
+
+def runs_events(layout: Layout) -> bool:
+    """Return whether the primary is to run the event scheduler."""
+    return is_on(wanted(layout).get("event_scheduler", ""))
+
+
+def option_file(layout: Layout) -> str:
+    """Return the text of my.cnf. Every server starts as a read-only replica that is not connected."""
+    paths = {"datadir": layout.data, "socket": layout.socket, "pid_file": layout.run / "mariadb.pid"}
+    options = {**wanted(layout), **GUARDED, **FIXED, **paths, "port": layout.port, "event_scheduler": "OFF"}
+    lines = ["# Generated by the cluster. Change the property Settings instead.", "[mariadbd]"]
+    lines += [option_line(name, value) for name, value in options.items()]
+    return "\n".join([*lines, ""])
+
+
+def option_line(name: str, value: object) -> str:
+    """Return one line of an option file."""
+    escaped = str(value).replace("\\", "\\\\").replace('"', '\\"')
+    return f'{name} = "{escaped}"'
+
+
+def check_with_server(layout: Layout, trial: Trial) -> list[str]:
+    """Have the server parse the options, which it does for ``--help --verbose``, and return its complaints."""
+    config = trial.write("my.cnf", option_file(layout))
+    trial.give_to(layout.user)
+    words = [layout.program("mariadbd"), f"--defaults-file={config}", f"--datadir={trial.folder}", "--server-id=1"]
+    words += ["--log-warnings=2", "--help", "--verbose"]
+    done = trial.run(["sh", "-c", 'exec "$@" >/dev/null', "sh", *words], user=layout.user)
+    if done.status == 127:
+        return []  # ``ready`` reports the missing program.
+    lines = [re.sub(r"^[\d: -]+\[\w+\] ", "", line) for line in done.output.splitlines() if "[Note]" not in line]
+    doubts = [line for line in lines if re.search(r"^option '|wasn't recognized|unique option prefix", line)]
+    if done.status:
+        doubts += [line for line in lines if re.search("unknown|invalid|error|ambiguous", line, re.IGNORECASE)] or lines
+    return [f"MariaDB rejects Settings: {'; '.join(dict.fromkeys(doubts))}"] if doubts or done.status else []
+
+
+def apply_changes(session: Session, old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:
+    """Set the variables that differ, and return those that need a restart. Raises ClusterError(``bad-property``)."""
+    static = []
+    for name in {**old, **new}:
+        if old.get(name) == new.get(name) or name == "event_scheduler":
+            continue
+        variable = name.removeprefix("loose_")
+        try:
+            if name in new:
+                session.query(f"SET GLOBAL {variable} = %s", _sql_value(session, variable, new[name]))
+            else:
+                session.query(f"SET GLOBAL {variable} = DEFAULT")
+        except SqlError as error:
+            if error.number not in (_UNKNOWN_VARIABLE, _READ_ONLY_VARIABLE) and not variable.startswith("slave_"):
+                raise ClusterError("bad-property", f"Settings: {name} cannot be set. {error.message}") from error
+            static.append(name)
+    return static
+
+
+def _sql_value(session: Session, name: str, text: str) -> int | float | str:
+    kind = session.value("SELECT variable_type FROM information_schema.system_variables WHERE variable_name = %s", name)
+    if kind == "BOOLEAN":
+        return int(is_on(text))
+    if kind == "DOUBLE" and re.fullmatch(r"\d*\.?\d+", text):
+        return float(text)
+    size = _SIZE.fullmatch(text)
+    if size is None or kind == "VARCHAR":
+        return text
+    return int(size[1]) << 10 * " kmgt".index(size[2].lower() or " ")
+
+
+def restore_variables(session: Session, expected: Mapping[str, int | str]) -> list[str]:
+    """Set the global variables that differ from ``expected``, and return them as they were found."""
+    actual = session.row("SELECT " + ", ".join(f"@@global.{name} AS {name}" for name in expected))
+    changed = []
+    for name, value in expected.items():
+        current = {"ON": 1, "OFF": 0}.get(actual[name], actual[name])
+        if current != value:
+            session.query(f"SET GLOBAL {name} = %s", value)
+            changed.append(f"{name}={actual[name]}")
+    return changed
