@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from benchmarks import postgresql
 from benchmarks.applications.tables import tables as application_tables
+from benchmarks.mariadb import tables as mariadb
 from benchmarks.peers.__main__ import CONTENDERS, TWO_NODES
 
 RESULTS: Final = Path(__file__).with_name("results")
@@ -344,6 +345,7 @@ PARTS: Final[dict[str, Callable[[], str]]] = {
     "bulk-8": part_of("bulk-8-1000", bulk),
     "quorum-disk": part_of("quorum-disk", quorum_disk),
     "postgresql": part_of("postgresql", database),
+    **{f"mariadb-{part}": part_of(f"mariadb-{part}", mariadb.tables) for part in mariadb.TABLES},
     "applications": part_of("applications", application_tables),
     "two-nodes": two_nodes,
     "packet-filter": part_of("filter", packet_filter),

@@ -248,9 +248,13 @@ class Pacemaker:
             return False
         return "S_IDLE" in self._lab.named(name).run("crmadmin", "-S", name).stdout
 
+    def is_idle(self) -> bool:
+        """Return whether all nodes are online and no transition is in progress."""
+        return self._online() == len(self._lab.nodes) and self._idle()
+
     def ready(self) -> bool:
         """Return whether all nodes are online and idle, and the address is on the server's node."""
-        return self._online() == len(self._lab.nodes) and self._idle() and self.active() is not None
+        return self.is_idle() and self.active() is not None
 
     def active(self) -> Node | None:
         """Return the node on which the server is started, if it also has the address."""

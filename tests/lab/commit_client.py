@@ -16,7 +16,7 @@ import struct
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -34,6 +34,8 @@ PROTOCOL: Final = 196_608
 class CommitClient:
     """Handle of the commit program on the client machine. It runs until ``stop``."""
 
+    program = "tests.lab.commit_client"
+
     def __init__(self, lab: Lab, address: str, *, rate_hz: int = 100, first: int = 1, on: Node | None = None) -> None:
         """Start the program.
 
@@ -41,7 +43,7 @@ class CommitClient:
         may be a comma-separated list, which is tried in turn. ``on`` runs the program on that node instead.
         """
         self.path = lab.directory / f"commits-{time.monotonic_ns()}"
-        args = (sys.executable, "-m", "tests.lab.commit_client", address, str(self.path), str(rate_hz), str(first))
+        args = (sys.executable, "-m", self.program, address, str(self.path), str(rate_hz), str(first))
         self._process = subprocess.Popen(
             (on.enter if on else lab.enter_client)(*args), stdin=subprocess.PIPE, cwd=REPOSITORY, env=environment()
         )
@@ -156,7 +158,7 @@ class Connection:
                 raise ConnectionError(payload.decode(errors="replace").replace("\0", " "))
 
 
-def main(words: Sequence[str]) -> None:
+def main(words: Sequence[str], connect: Callable[[str], Connection] = Connection) -> None:
     """Commit until the standard input closes."""
     address, path, rate_hz, first = words
     addresses = itertools.cycle(address.split(","))
@@ -165,8 +167,8 @@ def main(words: Sequence[str]) -> None:
         for number in itertools.count(int(first)):
             start_s = time.monotonic()
             try:
-                connection = connection or Connection(next(addresses))
-                connection.execute(f"insert into commits values ({number})")
+                connection = connection or connect(next(addresses))
+                connection.execute(f"insert into commits (number) values ({number})")
                 output.write(f"{number} {start_s:.4f} {time.monotonic():.4f}\n")
             except OSError:
                 if connection is not None:

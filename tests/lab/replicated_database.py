@@ -47,6 +47,7 @@ class Database:
     """The group SQL with its replicas."""
 
     address = ADDRESS
+    client_class = CommitClient
 
     def __init__(self, lab: Lab, *, small_disks: bool = False, cluster: Cluster | None = None) -> None:
         """With ``small_disks``, each node gets a separate file system that can be filled."""
@@ -158,7 +159,7 @@ class Database:
     def client(self, on: Node | None = None) -> CommitClient:
         """Start another commit client. With ``on``, it runs on that node and connects to the local server."""
         self._clients += 1
-        return CommitClient(
+        return self.client_class(
             self.lab, on.address if on else self.address, first=self._clients * NUMBERS_PER_CLIENT, on=on
         )
 

@@ -1,0 +1,268 @@
+"""The campaign's faults, and the plan that a seed selects from them.
+
+A fault names nodes by role. Its function returns when the fault is in place, and the campaign repairs it later.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import random
+import signal
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from benchmarks.faults.catalogue import LINKS, PARTIAL
+from benchmarks.mariadb import sql
+from benchmarks.mariadb.databases import MariaDB, must, servers
+from cluster_cli.lab import hiccups
+from cluster_cli.lab.cluster import run_cli
+from cluster_cli.lab.lab import Node, signal_all
+from tests.lab.replicated_database import GROUP
+
+ROLES: Final = ("primary", "synchronous", "other")
+ANY_ROLE: Final = ("primary", "synchronous", "primary", "other")
+REPLICAS: Final = ROLES[1:]
+HOLD_S: Final = (2.0, 5.0)
+STALLED_SYNC_MS: Final = 5_000
+PORT_RULES: Final = {
+    "from the primary": ("input", f"iifname eth0 tcp sport {sql.PORT}"),
+    "to the primary": ("output", f"oifname eth0 tcp dport {sql.PORT}"),
+}
+
+
+@dataclass(kw_only=True)
+class Scene:
+    """What a fault acts on."""
+
+    database: MariaDB
+    nodes: Sequence[Node]
+    """The nodes in the order of ROLES."""
+    target: Node
+    rng: random.Random
+    wait: Callable[[float], None]
+    """Lets this many seconds pass, while services are supervised."""
+    await_service: Callable[[], bool]
+    undo: contextlib.ExitStack
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def others(self) -> list[Node]:
+        """The nodes other than the target, in random order."""
+        return self.rng.sample([node for node in self.nodes if node is not self.target], len(self.nodes) - 1)
+
+    def wait_up_to(self, limit_s: float) -> None:
+        """Wait for a random time between two steps of a fault."""
+        delay_s = self.rng.uniform(0, limit_s)
+        self.notes.append(f"after {delay_s:.2f} s")
+        self.wait(delay_s)
+
+
+# --- single faults ----------------------------------------------------------------------------------------------------
+
+
+def crash(scene: Scene) -> None:
+    scene.database.cut_power(scene.target)
+
+
+def kill_server(scene: Scene) -> None:
+    signal_all(servers(scene.target), signal.SIGKILL)
+
+
+def kill_service(scene: Scene) -> None:
+    scene.target.kill_service()
+
+
+def isolate(scene: Scene) -> None:
+    scene.target.mute()
+
+
+def partition(scene: Scene) -> None:
+    """Cut a node off from the others. The clients still reach all three."""
+    PARTIAL["isolated"](scene.database.lab, [scene.target, *scene.others])
+
+
+def partial_partition(scene: Scene) -> None:
+    """Break a random set of one-way links that leaves two nodes connected."""
+    pattern = scene.rng.choice(sorted(LINKS))
+    scene.notes.append(f"{pattern}, where A, B, C are {', '.join(ROLES)}")
+    LINKS[pattern](scene.database.lab, scene.nodes)
+
+
+def one_way(scene: Scene) -> None:
+    name = scene.rng.choice(("receives-nothing", "sends-nothing", "one-way-out", "one-way-in", "no-udp", "no-tcp"))
+    others = scene.others
+    scene.notes.append(f"{name}, where B is {others[0].name}")
+    PARTIAL[name](scene.database.lab, [scene.target, *others])
+
+
+def block_replication(scene: Scene) -> None:
+    """Drop one direction of a replica's connection. If the target is the primary, do that on both replicas."""
+    for node in scene.nodes[1:] if scene.target is scene.nodes[0] else [scene.target]:
+        _block_port(scene, node)
+
+
+def _block_port(scene: Scene, replica: Node) -> None:
+    direction = scene.rng.choice(sorted(PORT_RULES))
+    scene.notes.append(f"{replica.name} loses packets {direction}")
+    hook, match = PORT_RULES[direction]
+    chain = f"chain drops {{ type filter hook {hook} priority 0; {match} drop; }}"
+    must(replica, "nft", f"table inet campaign {{ {chain}; }}")
+    scene.undo.callback(lambda: replica.up and replica.run("nft", "delete table inet campaign"))
+
+
+def stall_server(scene: Scene) -> None:
+    signal_all(servers(scene.target), signal.SIGSTOP)
+    # The cluster may kill the server meanwhile, so look the processes up again.
+    scene.undo.callback(lambda: signal_all(servers(scene.target), signal.SIGCONT))
+
+
+def stall_node(scene: Scene) -> None:
+    scene.undo.enter_context(hiccups.paused(scene.database.lab, [scene.target]))
+
+
+def stall_network(scene: Scene) -> None:
+    scene.undo.enter_context(hiccups.stalled_network(scene.database.lab))
+
+
+def stall_disk(scene: Scene) -> None:
+    scene.target.slow_disk(STALLED_SYNC_MS)
+
+
+def fill_disk(scene: Scene) -> None:
+    disk = scene.database.data_disks[scene.target]
+    scene.undo.callback(disk.free)
+    disk.fill()
+
+
+def power_loss(scene: Scene) -> None:
+    scene.database.cut_power(*scene.nodes)
+    for node in scene.rng.sample(scene.nodes, len(scene.nodes)):
+        scene.database.boot(node)
+
+
+def switchover(scene: Scene) -> None:
+    scene.database.command("group", GROUP, f"/moveto:{scene.target.name}", "/wait:60")
+
+
+# --- overlapping faults -----------------------------------------------------------------------------------------------
+
+
+def crash_synchronous_then_primary(scene: Scene) -> None:
+    """Crash both nodes that have every commit. Only the replica returns, and it may have missed some."""
+    primary, synchronous, _ = scene.nodes
+    scene.database.cut_power(synchronous)
+    scene.wait_up_to(3)
+    scene.database.cut_power(primary)
+    scene.database.boot(synchronous)
+
+
+def kill_synchronous_then_primary(scene: Scene) -> None:
+    primary, synchronous, _ = scene.nodes
+    signal_all(servers(synchronous), signal.SIGKILL)
+    scene.wait_up_to(1)
+    signal_all(servers(primary), signal.SIGKILL)
+
+
+def block_then_crash(scene: Scene) -> None:
+    """Let a replica fall behind, and crash the primary."""
+    _block_port(scene, scene.target)
+    scene.wait_up_to(4)
+    scene.database.cut_power(scene.nodes[0])
+
+
+def block_then_isolate(scene: Scene) -> None:
+    """Cut the synchronous replica's connection, and isolate the primary while it is being replaced."""
+    _block_port(scene, scene.nodes[1])
+    scene.wait_up_to(4)
+    scene.nodes[0].mute()
+
+
+def crash_primary_twice(scene: Scene) -> None:
+    """Crash the primary, and then its successor while the first one rejoins."""
+    scene.database.cut_power(scene.nodes[0])
+    assert scene.await_service(), "no server took over from the first primary"
+    successor = scene.database.primary
+    scene.database.boot(scene.nodes[0])
+    scene.wait_up_to(4)
+    scene.database.cut_power(successor)
+
+
+def power_loss_without_primary(scene: Scene) -> None:
+    scene.database.cut_power(*scene.nodes)
+    for node in scene.nodes[1:]:
+        scene.database.boot(node)
+
+
+def crash_in_switchover(scene: Scene) -> None:
+    """Crash the old or the new primary during a switchover."""
+    _, synchronous, other = scene.nodes
+    # The exit code is not checked, because it is not zero while the move is pending.
+    started = run_cli(other.socket, ("group", GROUP, f"/moveto:{synchronous.name}", "/wait:0"))
+    scene.notes.append(f"the move returned {started.returncode}")
+    scene.wait_up_to(0.3)
+    scene.database.cut_power(scene.target)
+
+
+@dataclass(frozen=True, slots=True)
+class Kind:
+    """A kind of fault."""
+
+    inject: Callable[[Scene], None]
+    targets: Sequence[str] = ("primary",)
+    """The roles that the fault hits in turn."""
+    tolerable: Sequence[str] = ROLES
+    """The targets with which commits must resume while the fault lasts."""
+    hold_s: tuple[float, float] = HOLD_S
+    """The range of the fault's minimum duration."""
+
+
+LONG_HOLD_S: Final = (6.0, 10.0)
+"""Long enough for the nodes that are left to promote a server, if they wrongly would."""
+
+KINDS: Final = {
+    "crash": Kind(crash, ANY_ROLE),
+    "kill-server": Kind(kill_server, ANY_ROLE),
+    "kill-service": Kind(kill_service, ANY_ROLE),
+    "isolate": Kind(isolate, ANY_ROLE),
+    "partition": Kind(partition, ANY_ROLE),
+    "partial-partition": Kind(partial_partition),
+    "one-way": Kind(one_way, ANY_ROLE),
+    "block-replication": Kind(block_replication, ("synchronous", "primary", "synchronous", "other")),
+    "stall-server": Kind(stall_server, ANY_ROLE),
+    "stall-node": Kind(stall_node, ANY_ROLE),
+    "stall-network": Kind(stall_network, tolerable=(), hold_s=(0.5, 5.0)),
+    "stall-disk": Kind(stall_disk, ANY_ROLE, tolerable=REPLICAS),
+    "full-disk": Kind(fill_disk, ANY_ROLE),
+    "power-loss": Kind(power_loss),
+    "switchover": Kind(switchover, REPLICAS, hold_s=(0, 0)),
+    "crash-synchronous-then-primary": Kind(crash_synchronous_then_primary, tolerable=(), hold_s=LONG_HOLD_S),
+    "kill-synchronous-then-primary": Kind(kill_synchronous_then_primary),
+    "block-then-crash": Kind(block_then_crash, REPLICAS, tolerable=("other",), hold_s=LONG_HOLD_S),
+    "block-then-isolate": Kind(block_then_isolate, tolerable=(), hold_s=LONG_HOLD_S),
+    "crash-primary-twice": Kind(crash_primary_twice, tolerable=()),
+    "power-loss-without-primary": Kind(power_loss_without_primary, tolerable=(), hold_s=LONG_HOLD_S),
+    "crash-in-switchover": Kind(crash_in_switchover, ROLES[:2], tolerable=()),
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trial:
+    """One planned fault."""
+
+    number: int
+    kind: str
+    role: str
+    seed: int
+    """The seed of the fault's delays and variants."""
+
+
+def plan(seed: int, kinds: Sequence[str]) -> Iterator[Trial]:
+    """Yield trials without end. Every kind occurs once before any repeats, and hits its targets in turn."""
+    rng = random.Random(seed)
+    targets = {kind: itertools.cycle(KINDS[kind].targets) for kind in kinds}
+    numbers = itertools.count(1)
+    while True:
+        for kind in rng.sample(kinds, len(kinds)):
+            yield Trial(number=next(numbers), kind=kind, role=next(targets[kind]), seed=rng.getrandbits(32))

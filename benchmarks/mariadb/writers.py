@@ -1,0 +1,145 @@
+"""The campaign's write load, and its record of what every server accepted.
+
+Clients write through the floating address. On every node, two probes write to that node's own server, so that a primary
+which no client reaches is still observed. One commits. The other rolls back, which needs no replica's acknowledgement.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import dataclass, field
+from typing import Final
+
+import pymysql
+
+from benchmarks.faults.servers import Span
+from benchmarks.mariadb import sql
+from cluster_cli.lab.lab import NETWORK, Holder, Lab
+
+NUMBERS_PER_WRITER: Final = 10_000_000
+MACHINE_ADDRESS: Final = f"{NETWORK}.101"
+READ_ONLY_ERROR: Final = 1290
+IMPATIENT_S: Final = 0.5
+PATIENT_S: Final = 30.0
+"""The timeout of writers that outwait a failover, to catch a commit that is acknowledged late and then lost."""
+
+
+@dataclass(kw_only=True)
+class Writer:
+    """A loop that inserts consecutive numbers over one connection."""
+
+    name: str
+    machine: Callable[[], Holder | None]
+    address: str
+    rate_hz: int
+    timeout_s: float
+    payload_bytes: int = 200
+    commits: bool = True
+    is_probe: bool = False
+    """A probe stays connected to a read-only server. A client reconnects, because the address may have moved."""
+    acknowledged: list[tuple[int, float, float]] = field(default_factory=list)
+    """Each committed number with the times of its request and response."""
+    spans: list[Span] = field(default_factory=list)
+    """The periods in which every attempt succeeded."""
+    _connection: pymysql.Connection | None = None
+
+    def run(self, first: int, running: threading.Event, stopped: threading.Event) -> None:
+        """Write until ``stopped`` is set. A writer that commits pauses while ``running`` is clear."""
+        span = None
+        numbers = itertools.count(first)
+        while not stopped.is_set():
+            if self.commits:
+                running.wait()
+            number, begun_s = next(numbers), time.monotonic()
+            if self._write(number):
+                ended_s = time.monotonic()
+                if span is None:
+                    span = Span(self.name, ended_s, begun_s)
+                    self.spans.append(span)
+                span.to_s = begun_s
+                if self.commits:
+                    self.acknowledged.append((number, begun_s, ended_s))
+            else:
+                span = None
+            stopped.wait(begun_s + 1 / self.rate_hz - time.monotonic())
+        self._disconnect()
+
+    def _write(self, number: int) -> bool:
+        insert = f"insert into commits values ({number}, repeat('x', {self.payload_bytes}))"
+        try:
+            self._connection = self._connection or sql.connect(self.machine(), self.address, self.timeout_s)
+            for statement in (insert,) if self.commits else ("begin", insert, "rollback"):
+                self._connection.query(statement)
+        except sql.ERRORS as error:
+            if not (self.is_probe and error.args[:1] == (READ_ONLY_ERROR,)):
+                self._disconnect()
+            return False
+        return True
+
+    def _disconnect(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+        self._connection = None
+
+
+class Load:
+    """All writers of one database."""
+
+    def __init__(self, lab: Lab, address: str) -> None:
+        machine = lab.add_machine("writers")
+        lab.plug("pw", machine, address=MACHINE_ADDRESS, mac="02:77:00:00:00:fe")
+        remote = {"machine": lambda: machine, "address": address}
+        self.client = Writer(name="client", rate_hz=100, timeout_s=IMPATIENT_S, **remote)
+        """The writer whose commits define the outage."""
+        patient = [
+            Writer(name=f"client of {size} bytes", rate_hz=25, timeout_s=PATIENT_S, payload_bytes=size, **remote)
+            for size in (200, 2000)
+        ]
+        self.commit_probes: list[Writer] = []
+        self.rollback_probes: list[Writer] = []
+        for node in lab.nodes:
+            local = {"name": node.name, "machine": lambda node=node: node.holder, "address": node.address}
+            self.commit_probes.append(Writer(rate_hz=20, timeout_s=PATIENT_S, is_probe=True, **local))
+            self.rollback_probes.append(
+                Writer(rate_hz=20, timeout_s=IMPATIENT_S, commits=False, is_probe=True, **local)
+            )
+        self.committers = [self.client, *patient, *self.commit_probes]
+        self._running = threading.Event()
+        self._loops: list[Future[None]] = []
+
+    @contextlib.contextmanager
+    def started(self) -> Iterator[Load]:
+        """Run the writers during a ``with`` block."""
+        writers = [*self.committers, *self.rollback_probes]
+        stopped = threading.Event()
+        self._running.set()
+        with ThreadPoolExecutor(len(writers)) as threads:
+            self._loops = [
+                threads.submit(writer.run, index * NUMBERS_PER_WRITER, self._running, stopped)
+                for index, writer in enumerate(writers)
+            ]
+            try:
+                yield self
+            finally:
+                stopped.set()
+                self._running.set()
+
+    def check_alive(self) -> None:
+        """Raise the exception that ended a writer, if any. A dead probe would observe no violation."""
+        for loop in self._loops:
+            if loop.done():
+                loop.result()
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        """Begin no commit during a ``with`` block."""
+        self._running.clear()
+        try:
+            yield
+        finally:
+            self._running.set()
