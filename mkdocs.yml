@@ -151,6 +151,7 @@ nav:
           - plugins/index.md
           - plugins/commands.md
           - plugins/replication.md
+          - plugins/testing.md
       - reference/health-checks.md
       - reference/problems.md
       - reference/api.md

@@ -1,6 +1,6 @@
 """A pytest plug-in with the contract tests of resource types. See docs/plugins/testing.md.
 
-Put ``pytest_plugins = ["clussvc.plugin.testing"]`` into conftest.py, and subclass a contract for each type.
+Run pytest with ``-p clussvc.plugin.testing``, and subclass a contract for each type.
 """
 
 import pytest

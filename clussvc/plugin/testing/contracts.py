@@ -21,7 +21,6 @@ from clussvc.resources.types.catalogue import TypeCatalogue
 
 Values = Mapping[str, PropertyValue]
 
-PUBLIC_PACKAGES: Final = ("clussvc.plugin", "cluster_cli.plugin")
 ODD_TEXTS: Final = ("", " ", "two words", "two\nlines", "größe", "-1", "=", "a=b=c", "'\"", "/", "::", "x" * 200)
 """Texts that administrators type by mistake."""
 
@@ -30,7 +29,7 @@ def private_imports(package: str) -> list[str]:
     """Return the imports of a package or module that come from clussvc but not from its public interface."""
     path = Path(str(importlib.import_module(package).__file__))
     sources = sorted(path.parent.rglob("*.py")) if path.name == "__init__.py" else [path]
-    allowed = tuple(f"{name}." for name in (package, *PUBLIC_PACKAGES))
+    allowed = (f"{package}.", "clussvc.plugin.")
     return [
         f"{source.name} imports {name}"
         for source in sources
