@@ -131,6 +131,7 @@ WORKS_WITHOUT_A_SERVICE = {
     "cluster_cli.lab": (
         "clussvc.linux.process.cgroups",
         "clussvc.linux.process.limits",
+        "clussvc.linux.process.procfs",
         "clussvc.linux.host.distribution",
     ),
 }

@@ -17,8 +17,8 @@ from clussvc.model.messages import Message
 from clussvc.model.records import NOBODY
 from clussvc.model.reports import Report
 from clussvc.model.states import HealthFault
+from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import DisksView
-from clussvc.model.voting.missing_votes import joined
 from clussvc.quorum.majority import is_majority
 
 _OPERATIONS = (

@@ -9,17 +9,15 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import select
 import shutil
 import signal
 import subprocess
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import IO, Final
+from typing import Final
 
 from clussvc.linux.host.distribution import package_hint
-from clussvc.linux.syscalls import pidfd_open
+from clussvc.linux.process.programs import communicate
 from clussvc.model.errors import ClusterError
 
 OUTPUT_BYTES_MAX: Final = 256 * 1024
@@ -101,7 +99,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
     except OSError as error:
         raise ClusterError("agent-failed", f"fence agent {path} cannot be started: {error.strerror}") from error
     try:
-        output, errors, ended = _communicate(process, given, time.monotonic() + timeout_ms / 1000)
+        printed = communicate(process, timeout_ms, OUTPUT_BYTES_MAX, given=given)
     finally:
         # Also kill leftover children. A fence agent has no work to do after it exits.
         with contextlib.suppress(ProcessLookupError, PermissionError):
@@ -111,72 +109,12 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
             assert stream is not None
             with contextlib.suppress(OSError):
                 stream.close()
-    if not ended:
+    if printed is None:
         raise ClusterError("agent-timeout", f"fence agent {agent} did not finish within {timeout_ms} ms and was killed")
+    output, errors = printed
     return AgentRun(
         status=status,
         output=output.decode("utf-8", "replace"),
         errors=errors.decode("utf-8", "replace"),
         truncated=OUTPUT_BYTES_MAX in (len(output), len(errors)),
     )
-
-
-def _communicate(process: subprocess.Popen[bytes], given: bytes, end_s: float) -> tuple[bytes, bytes, bool]:
-    """Write the input and read the output until exit or timeout. Return stdout, stderr and whether the agent exited."""
-    stdin, stdout, stderr = process.stdin, process.stdout, process.stderr
-    assert stdin is not None
-    assert stdout is not None
-    assert stderr is not None
-    buffers: dict[int, bytearray] = {stdout.fileno(): bytearray(), stderr.fileno(): bytearray()}
-    for stream in (stdin, stdout, stderr):
-        os.set_blocking(stream.fileno(), False)
-    pidfd, feeding = pidfd_open(process.pid), stdin.fileno()
-    poller = select.poll()
-    poller.register(pidfd, select.POLLIN)
-    for number in buffers:
-        poller.register(number, select.POLLIN)
-    poller.register(feeding, select.POLLOUT)
-    ended = False
-    try:
-        while not ended and (left_s := end_s - time.monotonic()) > 0:
-            for number, _ in poller.poll(max(1, int(left_s * 1000))):
-                if number == pidfd:
-                    ended = True
-                elif number == feeding:
-                    given = _feed(stdin, given)
-                    if not given:
-                        poller.unregister(number)
-                        stdin.close()
-                elif not _drain(number, buffers[number]):
-                    poller.unregister(number)
-    finally:
-        os.close(pidfd)
-    for number, buffer in buffers.items():
-        _drain(number, buffer)
-    outputs = [bytes(buffer) for buffer in buffers.values()]
-    return outputs[0], outputs[1], ended
-
-
-def _feed(stdin: IO[bytes], given: bytes) -> bytes:
-    """Write as much as the pipe accepts and return the rest, or nothing if the other end is closed."""
-    try:
-        return given[os.write(stdin.fileno(), given) :]
-    except BlockingIOError:
-        return given
-    except OSError:
-        return b""
-
-
-def _drain(number: int, buffer: bytearray) -> bool:
-    """Read the available data and keep it up to the limit. Return False at the end of the stream."""
-    for _ in range(64):
-        try:
-            chunk = os.read(number, 1 << 16)
-        except BlockingIOError:
-            return True
-        except OSError:
-            return False
-        if not chunk:
-            return False
-        buffer += chunk[: OUTPUT_BYTES_MAX - len(buffer)]
-    return True

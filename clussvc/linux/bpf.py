@@ -9,9 +9,10 @@ import struct
 from collections.abc import Iterable
 from typing import Final
 
+from clussvc.linux.syscalls import LIBC
+
 MAP_CREATE, MAP_UPDATE, MAP_DELETE, PROG_LOAD, LINK_CREATE, LINK_DETACH = 0, 2, 3, 5, 28, 34
 _SYS_BPF: Final = {"x86_64": 321, "aarch64": 280, "riscv64": 280, "ppc64le": 361}.get(os.uname().machine)
-_libc = ctypes.CDLL(None, use_errno=True)
 
 Instruction = tuple[int, int, int, int, int]
 """Operation, destination, source, offset and constant."""
@@ -28,7 +29,7 @@ def bpf(command: int, layout: str, *fields: int | bytes) -> int:
         raise OSError(errno.ENOSYS, "bpf(2) is not supported on this architecture")
     buffers = [ctypes.create_string_buffer(field) if isinstance(field, bytes) else field for field in fields]
     packed = struct.pack(layout, *(field if isinstance(field, int) else ctypes.addressof(field) for field in buffers))
-    result: int = _libc.syscall(ctypes.c_long(_SYS_BPF), ctypes.c_long(command), packed, ctypes.c_long(len(packed)))
+    result: int = LIBC.syscall(ctypes.c_long(_SYS_BPF), ctypes.c_long(command), packed, ctypes.c_long(len(packed)))
     if result < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return result

@@ -1,4 +1,4 @@
-"""Atomic file writes: a file has either its old or its new contents, even after a crash.
+"""Helpers for files, above all atomic writes: a file has either its old or its new contents, even after a crash.
 
 The contents go to a temporary file, which is synced (fsync) and then replaces the target by an atomic rename.
 """
@@ -119,5 +119,31 @@ def sync_directory(directory: Path) -> None:
     handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(handle)
+    finally:
+        os.close(handle)
+
+
+def read_or_empty(path: Path) -> str:
+    """Return the text of a file without surrounding white space; empty if it cannot be read."""
+    try:
+        return path.read_text("utf-8", errors="replace").strip()
+    except OSError:
+        return ""
+
+
+def read_record(path: Path) -> dict[str, str]:
+    """Return the JSON object in a file; empty if the file is missing or damaged."""
+    try:
+        return dict(json.loads(path.read_bytes()))
+    except (OSError, ValueError, TypeError):
+        return {}
+
+
+@contextlib.contextmanager
+def short_path(directory: Path, name: str) -> Iterator[str]:
+    """Provide a path that fits into a socket address, however long that of the directory is. Raises OSError."""
+    handle = os.open(directory, os.O_PATH | os.O_DIRECTORY)
+    try:
+        yield f"/proc/self/fd/{handle}/{name}"
     finally:
         os.close(handle)

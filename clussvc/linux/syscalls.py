@@ -14,7 +14,7 @@ import struct
 import time
 from collections.abc import Iterator
 
-_libc = ctypes.CDLL(None, use_errno=True)
+LIBC = ctypes.CDLL(None, use_errno=True)
 
 _quick = ctypes.PyDLL(None, use_errno=True)
 """For calls that return at once, where releasing and reacquiring the GIL would take longer than the call."""
@@ -69,7 +69,7 @@ def pidfd_send_signal(pidfd: int, number: int) -> None:
 def pidfd_getfd(pidfd: int, descriptor: int) -> int:
     """Return a close-on-exec duplicate of a descriptor of the process of a pidfd."""
     # This call can wait for a lock of the other process, so it releases the GIL.
-    return _check(_libc.syscall(*map(ctypes.c_long, (_SYS_PIDFD_GETFD, pidfd, descriptor, 0))), "pidfd_getfd")
+    return _check(LIBC.syscall(*map(ctypes.c_long, (_SYS_PIDFD_GETFD, pidfd, descriptor, 0))), "pidfd_getfd")
 
 
 def memfd_create(name: str, *, inheritable: bool = False) -> int:
@@ -87,6 +87,11 @@ def boottime_s() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
+def wall_ms() -> int:
+    """Return the milliseconds since 1970, for display and histories. Safety never depends on them."""
+    return time.time_ns() // 1_000_000
+
+
 def monotonic_ms() -> int:
     """Return the monotonic clock in milliseconds. Call timeouts are measured with it."""
     return time.monotonic_ns() // 1_000_000
@@ -94,13 +99,13 @@ def monotonic_ms() -> int:
 
 def become_subreaper() -> None:
     """Adopt orphaned descendants, so that a daemon cannot escape by forking twice."""
-    _check(_libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl(PR_SET_CHILD_SUBREAPER)")
+    _check(LIBC.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl(PR_SET_CHILD_SUBREAPER)")
 
 
 def is_subreaper() -> bool:
     """Return whether this process adopts orphaned descendants."""
     value = ctypes.c_int()
-    _check(_libc.prctl(_PR_GET_CHILD_SUBREAPER, ctypes.byref(value), 0, 0, 0), "prctl(PR_GET_CHILD_SUBREAPER)")
+    _check(LIBC.prctl(_PR_GET_CHILD_SUBREAPER, ctypes.byref(value), 0, 0, 0), "prctl(PR_GET_CHILD_SUBREAPER)")
     return bool(value.value)
 
 
@@ -116,12 +121,12 @@ def set_timer_slack(slack_ns: int) -> None:
 
 def make_inotify() -> int:
     """Return a non-blocking inotify descriptor."""
-    return _check(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), "inotify_init1")
+    return _check(LIBC.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), "inotify_init1")
 
 
 def watch_changes(descriptor: int, path: str) -> None:
     """Watch a file, or the files in a directory, for writes."""
-    _check(_libc.inotify_add_watch(descriptor, os.fsencode(path), _IN_MODIFY), "inotify_add_watch")
+    _check(LIBC.inotify_add_watch(descriptor, os.fsencode(path), _IN_MODIFY), "inotify_add_watch")
 
 
 def read_changes(descriptor: int) -> set[str] | None:
@@ -143,19 +148,19 @@ def read_changes(descriptor: int) -> set[str] | None:
 
 def punch_hole(descriptor: int, length: int) -> None:
     """Deallocate the beginning of a file, which then reads as zeros. The size of the file stays the same."""
-    _check(_libc.fallocate(descriptor, _PUNCH_HOLE_KEEP_SIZE, ctypes.c_int64(0), ctypes.c_int64(length)), "fallocate")
+    _check(LIBC.fallocate(descriptor, _PUNCH_HOLE_KEEP_SIZE, ctypes.c_int64(0), ctypes.c_int64(length)), "fallocate")
 
 
 def make_boottime_timer() -> int:
     """Return a disarmed, non-blocking timer descriptor on CLOCK_BOOTTIME."""
-    return _check(_libc.timerfd_create(time.CLOCK_BOOTTIME, _TFD_NONBLOCK_CLOEXEC), "timerfd_create")
+    return _check(LIBC.timerfd_create(time.CLOCK_BOOTTIME, _TFD_NONBLOCK_CLOEXEC), "timerfd_create")
 
 
 def arm_boottime_timer(descriptor: int, at_ms: int) -> None:
     """Make the timer readable at ``at_ms`` of CLOCK_BOOTTIME, or at once if that has passed."""
     at_ms = max(at_ms, 1)  # A zero would disarm the timer.
     value = _Itimerspec(_Timespec(0, 0), _Timespec(at_ms // 1000, at_ms % 1000 * 1_000_000))
-    _check(_libc.timerfd_settime(descriptor, _TFD_TIMER_ABSTIME, ctypes.byref(value), None), "timerfd_settime")
+    _check(LIBC.timerfd_settime(descriptor, _TFD_TIMER_ABSTIME, ctypes.byref(value), None), "timerfd_settime")
 
 
 def raise_in_thread(ident: int, exception: type[BaseException]) -> None:
@@ -174,13 +179,13 @@ def private_host_name(name: str) -> Iterator[None]:
         return
     original = os.open("/proc/thread-self/ns/uts", os.O_RDONLY | os.O_CLOEXEC)
     try:
-        if _libc.unshare(_CLONE_NEWUTS) < 0:
+        if LIBC.unshare(_CLONE_NEWUTS) < 0:
             yield
             return
         try:
             socket.sethostname(name)
             yield
         finally:
-            _check(_libc.setns(original, _CLONE_NEWUTS), "setns")
+            _check(LIBC.setns(original, _CLONE_NEWUTS), "setns")
     finally:
         os.close(original)

@@ -10,7 +10,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.port_rule import PortRule, parse_rule
-from clussvc.nlb.config.properties import AGREED_PROPERTIES, PLANNED_DRAIN_S, TYPE_NAME, team_id
+from clussvc.nlb.config.properties import AGREED_PROPERTIES, PLANNED_DRAIN_S, TYPE_NAME, list_property, team_id
 from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
 from clussvc.nlb.host_warnings import SETTINGS
 
@@ -93,7 +93,8 @@ def _serving(config: Config, group: Group) -> Iterator[Resource]:
     for each in config.resources_of(group.id):
         if each.type == TYPE_NAME and each.state is ResourceState.ONLINE and each.persistent_state:
             admin_states = {
-                name.casefold(): state for name, state in parse_admin_states(_texts(each, "HostStates"))[0].items()
+                name.casefold(): state
+                for name, state in parse_admin_states(list_property(each.private, "HostStates"))[0].items()
             }
             if admin_states.get(node, AdminState()).host is HostAdminState.STARTED:
                 yield each
@@ -105,7 +106,7 @@ def rules_following(config: Config, followed: Resource) -> list[tuple[Resource, 
         (balancer, rule)
         for balancer in config.resources.values()
         if balancer.type == TYPE_NAME and balancer.instance_of is None and balancer.id != followed.id
-        for rule in map(parse_rule, _texts(balancer, "PortRules"))
+        for rule in map(parse_rule, list_property(balancer.private, "PortRules"))
         if isinstance(rule, PortRule) and _follows(config, rule, followed)
     ]
 
@@ -122,14 +123,9 @@ def rules_after_rename(config: Config, renamed: Resource, name: str) -> list[tup
         return replace(rule, resource=name + named.name.removeprefix(renamed.name)).text()
 
     balancers = {balancer.id: balancer for balancer, _ in rules_following(config, renamed)}
-    return [(each, tuple(map(rewritten, _texts(each, "PortRules")))) for each in balancers.values()]
+    return [(each, tuple(map(rewritten, list_property(each.private, "PortRules")))) for each in balancers.values()]
 
 
 def _follows(config: Config, rule: PortRule, resource: Resource) -> bool:
     named = config.resource_named(rule.resource) if rule.resource else None
     return named is not None and resource.id in (named.id, named.instance_of)
-
-
-def _texts(resource: Resource, name: str) -> tuple[str, ...]:
-    value = resource.private.get(name, ())
-    return value if isinstance(value, tuple) else ()

@@ -23,6 +23,7 @@ from dataclasses import dataclass
 from enum import Enum, unique
 
 from clussvc.model.resources.failures import FAILS_ALONE, REPLACED
+from clussvc.model.service_log.lines import format_duration
 
 DO_NOT_RESTART = 0
 RESTART_AND_FAIL_OVER = 2
@@ -113,7 +114,7 @@ def decide(
     if action == DO_NOT_RESTART:
         return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because="its RestartAction is 0, do not restart")
     recent = count_recent(restarts_ms, period_ms=period_ms, now_ms=now_ms)
-    window = f"{recent} of {threshold} restarts used in the last {_duration(period_ms)}"
+    window = f"{recent} of {threshold} restarts used in the last {format_duration(period_ms)}"
     if recent < threshold:
         return RestartDecision(verdict=RestartVerdict.RESTART, because=f"{window}, so it is restarted in place")
     if action == RESTART_AND_FAIL_OVER and alone:
@@ -130,8 +131,3 @@ def decide(
 def count_recent(times_ms: Sequence[int], *, period_ms: int, now_ms: int) -> int:
     """Count the times that lie within the sliding window that ends now."""
     return sum(1 for time_ms in times_ms if now_ms - time_ms < period_ms)
-
-
-def _duration(period_ms: int) -> str:
-    seconds = period_ms / 1000
-    return f"{seconds / 60:g} min" if seconds >= 60 else f"{seconds:g} s"

@@ -44,6 +44,7 @@ from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.checks.names import check_name
 from clussvc.global_update.updates import CreateCluster
 from clussvc.linux.files import write_atomically
+from clussvc.linux.process.procfs import environment_of, other_processes
 from clussvc.linux.syscalls import pidfd_open, pidfd_send_signal
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -404,18 +405,11 @@ def orphaned_monitors(run: Path) -> list[int]:
     """Return the pids of the monitors that use this run directory."""
     found = []
     mark = f"CLUSSVC_RUN={run.resolve()}/".encode()
-    for entry in Path("/proc").iterdir():
-        if not entry.name.isdecimal():
-            continue
-        try:
-            variables = (entry / "environ").read_bytes().split(b"\0")
-        except OSError:
-            continue
-        is_monitor = any(v.startswith(mark) for v in variables) and not any(
-            v.startswith(b"CLUSSVC_RESOURCE=") for v in variables
-        )
-        if is_monitor and int(entry.name) != os.getpid():
-            found.append(int(entry.name))
+    for pid in other_processes():
+        variables = environment_of(pid)
+        is_resource = any(variable.startswith(b"CLUSSVC_RESOURCE=") for variable in variables)
+        if not is_resource and any(variable.startswith(mark) for variable in variables):
+            found.append(pid)
     return found
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.comms.presence import PresenceProber
-from clussvc.linux.files import write_atomically
+from clussvc.linux.files import read_or_empty, write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_config import NodeConfig
 
@@ -36,22 +36,15 @@ def refuse_clone(file: NodeConfig) -> None:
     """Raise ClusterError(``node-cloned``) on a clone. Call it under the service lock, before anything is sent."""
     mark, checked = file.data / CLONE_NAME, file.run / "lock-identity"
     lock = (file.data / "lock").stat()
-    identity = f"{_read(BOOT_ID)} {lock.st_dev} {lock.st_ino}"
+    identity = f"{read_or_empty(BOOT_ID)} {lock.st_dev} {lock.st_ino}"
     # The same lock under the same kernel proves that the previous process has ended.
-    if mark.exists() or ((file.data / "boot").exists() and _read(checked) != identity):
-        original = _find_original(file) or _read(mark)
+    if mark.exists() or ((file.data / "boot").exists() and read_or_empty(checked) != identity):
+        original = _find_original(file) or read_or_empty(mark)
         if original:
             raise ClusterError("node-cloned", mark_clone(file, original))
     with contextlib.suppress(OSError):
         file.run.mkdir(mode=0o700, exist_ok=True)
         checked.write_text(identity)
-
-
-def _read(path: Path) -> str:
-    try:
-        return path.read_text(errors="replace").strip()
-    except OSError:
-        return ""
 
 
 def _find_original(file: NodeConfig) -> str:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from clussvc.model.user_input.phrases import joined
 from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE, ObjectSpec, OptionSpec
 
 
@@ -77,15 +78,10 @@ def _problem(option: OptionSpec, action: str, given: Mapping[str, bool], *, chan
     if option.actions == ANY_CHANGE:
         return "" if changes else f"/{option.name} applies to changes, and /{action} changes nothing here."
     if option.actions != ANY_ACTION and action not in option.actions:
-        return f"/{option.name} belongs to {_listed(option.actions)}, not to /{action}."
+        return f"/{option.name} belongs to {joined('/' + name for name in option.actions)}, not to /{action}."
     if action in option.only_lists and changes:
         return f"/{option.name} selects what /{action} lists; it cannot select what is changed."
     if action in option.needs and option.needs[action] not in given:
         return f"/{option.name} has an effect on /{action} only together with /{option.needs[action]}."
     rival = next((name for name in option.excludes if name in given), None)
     return f"/{option.name} cannot be combined with /{rival}." if rival else ""
-
-
-def _listed(actions: tuple[str, ...]) -> str:
-    *first, last = (f"/{name}" for name in actions)
-    return f"{', '.join(first)} and {last}" if first else last

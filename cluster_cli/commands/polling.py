@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from clussvc import api
+from clussvc.model.user_input.phrases import abbreviated
 from cluster_cli.session import Session, WaitState
 
 Poll = Callable[[], tuple[WaitState, str]]
@@ -56,8 +57,7 @@ def describe_pending(wanted: str, open_: Sequence[str], count: int) -> str:
     """Describe which of several groups have not reached the requested state."""
     is_, has = ("is", "has") if len(open_) == 1 else ("are", "have")
     state = f"{has} not moved" if wanted == "move" else f"{is_} not {wanted}"
-    more = f" and {len(open_) - 5} more" if open_[5:] else ""
-    return f"{len(open_)} of {count} groups {state} yet: {', '.join(open_[:5])}{more}."
+    return f"{len(open_)} of {count} groups {state} yet: {abbreviated(open_, 5)}."
 
 
 def _progress(group: Mapping[str, Any], wanted: str) -> WaitState:

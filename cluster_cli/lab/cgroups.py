@@ -11,6 +11,7 @@ from pathlib import Path
 
 from clussvc.linux.process.cgroups import ControlGroup, is_frozen_process
 from clussvc.linux.process.limits import V1_PREFIX_FILE, remove_v1_groups
+from clussvc.linux.process.procfs import stat_fields
 
 PF_EXITING = 0x4
 SIGKILL_PENDING = 1 << signal.SIGKILL - 1
@@ -24,7 +25,7 @@ def can_act(pid: int) -> bool:
     if is_frozen_process(pid) is not False:
         return False
     try:
-        fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2].split()
+        fields = stat_fields(pid)
     except OSError:
         return False
     flags, pending = int(fields[6]), int(fields[28])

@@ -34,6 +34,7 @@ from types import TracebackType
 from typing import IO, ClassVar, Final, Literal, Protocol
 
 from clussvc.linux.host.distribution import detect
+from clussvc.linux.process.procfs import all_processes, environment_of, stat_fields
 from cluster_cli.lab import drops, private_dirs, slow_disks
 from cluster_cli.lab.cgroups import remove_groups
 from cluster_cli.lab.frozen_disks import discard_suspended_disks
@@ -100,9 +101,7 @@ class Process:
 
         Its namespace does not prove that, because the kernel reuses namespace ids, possibly for another run.
         """
-        with contextlib.suppress(OSError):
-            return f"LAB_OF={RUN_ID}".encode() in Path(f"/proc/{self.pid}/environ").read_bytes().split(b"\0")
-        return False
+        return f"LAB_OF={RUN_ID}".encode() in environment_of(self.pid)
 
 
 class Holder:
@@ -812,17 +811,13 @@ def environment(**more: str) -> dict[str, str]:
     return {**kept, "LAB_OF": RUN_ID, **more}
 
 
-def _pids() -> Iterator[int]:
-    return (int(name) for name in os.listdir("/proc") if name.isdecimal())
-
-
 def children_of(parent: int) -> list[int]:
     """Return the children of a process, except zombies."""
     found = []
-    for pid in _pids():
+    for pid in all_processes():
         with contextlib.suppress(OSError):
-            state, ppid = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[:2]
-            if int(ppid) == parent and state not in "ZX":
+            state, ppid = stat_fields(pid)[:2]
+            if int(ppid) == parent and state not in (b"Z", b"X"):
                 found.append(pid)
     return found
 
@@ -830,7 +825,7 @@ def children_of(parent: int) -> list[int]:
 def processes_in(namespaces: frozenset[str]) -> list[Process]:
     """Return the processes in any of these network or PID namespaces, except zombies."""
     found = []
-    for pid in _pids():
+    for pid in all_processes():
         with contextlib.suppress(OSError):
             mine = {os.readlink(f"/proc/{pid}/ns/net"), os.readlink(f"/proc/{pid}/ns/pid")}
             words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")

@@ -10,6 +10,7 @@ from itertools import groupby
 from typing import Any, Final
 
 from clussvc.model.aliases import display_name
+from clussvc.model.user_input.phrases import abbreviated
 from cluster_cli.output import render
 
 _NAMES: Final = ("Name", "NodeName")
@@ -44,8 +45,7 @@ def lines(values: Iterable[Mapping[str, Any]], shown: Shown | None = None) -> It
 
 
 def _listed(kind: str, names: Sequence[str]) -> str:
-    more = f" and {len(names) - NAMES_MAX} more" if names[NAMES_MAX:] else ""
-    return f"{kind}{'s' * (len(names) > 1)} {', '.join(names[:NAMES_MAX])}{more}" if names else ""
+    return f"{kind}{'s' * (len(names) > 1)} {abbreviated(names, NAMES_MAX)}" if names else ""
 
 
 def _is_notable(kind: str, change: Mapping[str, Any]) -> bool:

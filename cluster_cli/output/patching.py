@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from clussvc.model.user_input import units
+from clussvc.model.user_input.phrases import abbreviated
 from cluster_cli.output import render, tables, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
@@ -27,7 +28,7 @@ def preview(session: Session, planned: OperationPreview) -> Screen:
     lines += terminal.table(("NODE", "UPDATES", "MOVES", "STOPS"), cells, session.paint)
     for row in rows:
         if pending := row["host"].get("pending"):
-            lines.append(f"{row['node']} would update: {_listed(pending[:PENDING_SHOWN_MAX], len(pending))}")
+            lines.append(f"{row['node']} would update: {abbreviated(pending, PENDING_SHOWN_MAX)}")
         if reason := row["host"].get("reboot_reason"):
             lines.append(f"{row['node']} already needs a reboot, because {reason}.")
     if any(row["host"].get("pending") is not None for row in rows):
@@ -51,7 +52,8 @@ def report(session: Session, run: PatchReport, *, with_error: bool = False) -> s
     details = [run["progress"]] if run["progress"] else []
     for row in run["nodes"]:
         if row["packages"]:
-            details.append(f"{row['node']} changed: {_listed(row['packages'], row['package_count'])}")
+            changed = abbreviated(row["packages"], len(row["packages"]), row["package_count"])
+            details.append(f"{row['node']} changed: {changed}")
         details += [f"{row['node']}: {note}" for note in row["notes"]]
     details += _final_nodes(run["groups"], "ended up")
     if run["output"]:
@@ -95,10 +97,6 @@ def _pending_count(row: PlannedNode) -> str:
 
 def _moves(moves: Sequence[PatchMove]) -> str:
     return ", ".join(f"{move['group']} to {move['target']}" for move in moves) or "-"
-
-
-def _listed(names: Sequence[str], count: int) -> str:
-    return ", ".join(names) + (f" and {count - len(names)} more" if count > len(names) else "")
 
 
 def _final_nodes(groups: Mapping[str, str], verb: str) -> list[str]:

@@ -425,7 +425,7 @@ def test_no_node_is_begun_after_the_window(world, monkeypatch):
 
     def close_window(node, action):
         if action == "update":
-            monkeypatch.setattr("clussvc.admin.handlers.patch._now_ms", lambda: window["end_ms"])
+            monkeypatch.setattr("clussvc.admin.handlers.patch.wall_ms", lambda: window["end_ms"])
 
     world.machines.on_start = close_window
     assert world.finish(1)["error"]["code"] == "window-ended"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -48,6 +47,7 @@ from clussvc.groups.reporting.what_if import (
     NodeReturns,
     ResourceFails,
 )
+from clussvc.linux.syscalls import wall_ms
 from clussvc.membership.fence_levels import requirement_warnings
 from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports
@@ -369,7 +369,7 @@ class ClusterHandler(Handler):
     def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Simulation:
         config = quorum_checks.config_with_access(self.access)
         hypothesis = self._hypothesis(kind, event, name, to)
-        return encoded(checked_simulation(self.access, config, hypothesis, self._wall_ms()))
+        return encoded(checked_simulation(self.access, config, hypothesis, wall_ms()))
 
     @answers(api.cluster.any_node_may_fail)
     def any_node_may_fail(self) -> Tolerance:
@@ -385,7 +385,7 @@ class ClusterHandler(Handler):
         def analyze() -> Resilience:
             config = quorum_checks.config_with_access(self.access)
             checked = check_all(self.access, config) if check_now else Checked(config=config)
-            found = tolerates_failure(config, kind, now_ms=self._wall_ms(), checked=checked.config)
+            found = tolerates_failure(config, kind, now_ms=wall_ms(), checked=checked.config)
             unchecked = checked.unchecked
             without = [each.name for each in config.nodes.values() if not site_of(each)]
             if kind == "site" and 0 < len(without) < len(config.nodes):
@@ -453,10 +453,6 @@ class ClusterHandler(Handler):
                 "{kind} {event} cannot be simulated; use one of: {known}.", kind=kind, event=event, known=known
             )
         )
-
-    @staticmethod
-    def _wall_ms() -> int:
-        return time.time_ns() // 1_000_000
 
     @answers(api.cluster.fingerprint)
     def fingerprint(self) -> Fingerprint:

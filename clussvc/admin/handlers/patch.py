@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, cast
@@ -20,6 +19,7 @@ from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.patching import failures, moves
 from clussvc.groups.patching.checks import Obstacle, recovery_problem, service_obstacles
 from clussvc.groups.planning.drain import Avoided
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.patching.runs import ACTIONS, PATCH_TOPIC, due_window, failed_before, patch_runs
@@ -51,7 +51,7 @@ class PatchHandler(Handler):
 
     @answers(api.patch.status)
     def status(self) -> PatchStatus:
-        config, now_ms, runs = self.config, _now_ms(), patch_runs(self.config)
+        config, now_ms, runs = self.config, wall_ms(), patch_runs(self.config)
         return {
             "settings": self.access.redactor().redact_nested(shown_settings(config)),
             "next_window": next_window(config, now_ms),
@@ -146,7 +146,7 @@ class PatchHandler(Handler):
         peer = self.access.view().peers.get(node.id)
         fault = f"{node.name} is not healthy: {peer.problem}" if peer and peer.problem else ""
         return {
-            "at_ms": _now_ms(),
+            "at_ms": wall_ms(),
             "failed_ms": failures.latest_failure_ms(config),
             "may_fail_back": [group.name for group in failures.may_fail_back(config, node)],
             "paused": node.paused,
@@ -167,7 +167,7 @@ class PatchHandler(Handler):
     @answers(api.patch.failbacks)
     def failbacks(self, name: str, groups: list[str] | None = None, wait_s: int = 0) -> list[str]:
         config = self.config
-        due = failures.failing_back(config, self.node(name), _now_ms(), wait_s * 1_000)
+        due = failures.failing_back(config, self.node(name), wall_ms(), wait_s * 1_000)
         named = (group for group in map(config.group_named, groups or ()) if group and is_wanted(config, group))
         moving = (group for group in named if group.move is not None or group.owned is None)
         return [*dict.fromkeys(group.name for group in (*due, *moving))]
@@ -209,7 +209,7 @@ class PatchHandler(Handler):
 
 def _add_moves(config: Config, order: Sequence[Node], rows: Sequence[PlannedNode]) -> dict[str, str]:
     """Add the expected moves to the rows, and return where the moved groups end up."""
-    turns = [*moves.rehearse(config, order, _now_ms())]
+    turns = [*moves.rehearse(config, order, wall_ms())]
     final, _ = turns[-1]
     for row, ((before, emptied), (resumed, _)) in zip(rows, pairwise(turns), strict=True):
         row["moves"] = _moves_between(_owners(before), _owners(emptied))
@@ -252,7 +252,3 @@ def _limits(settings: PatchSettings) -> PatchLimits:
         "reboot_timeout_s": settings.reboot_timeout_s,
         "health_timeout_s": settings.health_timeout_s,
     }
-
-
-def _now_ms() -> int:
-    return time.time_ns() // 1_000_000

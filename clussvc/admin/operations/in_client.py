@@ -14,6 +14,7 @@ from typing import Any, Final, cast
 
 from clussvc.admin.client import UNREACHABLE, ClusterClient, CommandRefused
 from clussvc.api.requests import Change, Query, R
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import Operation, Progress
 from clussvc.operations.cluster import Failed
@@ -77,7 +78,7 @@ class ClientDriver(ClientConnection):
     def __init__(self, client: ClusterClient, operation: Operation, reason: str, show: Callable[[str], None]) -> None:
         """An empty ``reason`` is not sent, since the earliest release refuses one."""
         super().__init__(client, RECONNECT_S)
-        self._operation, self._reason, self._show = replace(operation, started_ms=_wall_ms()), reason, show
+        self._operation, self._reason, self._show = replace(operation, started_ms=wall_ms()), reason, show
         self._cancelled_by = ""
 
     def run(self) -> Operation:
@@ -98,7 +99,7 @@ class ClientDriver(ClientConnection):
             # The client itself repeats a change that may have been sent.
             self._send(change, (*UNREACHABLE, "no-configuration", "no-quorum"), reason=self._reason)
         has_new_line = progress.line_count > self._operation.progress.line_count
-        self._operation = self._operation.with_progress(progress, _wall_ms())
+        self._operation = self._operation.with_progress(progress, wall_ms())
         if has_new_line:
             with contextlib.suppress(OSError):  # After SIGHUP, the terminal is gone.
                 self._show(progress.lines[-1])
@@ -120,7 +121,3 @@ class ClientDriver(ClientConnection):
                     if signal.getsignal(number) is not signal.SIG_IGN:
                         handlers.callback(signal.signal, number, signal.signal(number, cancel))
             yield
-
-
-def _wall_ms() -> int:
-    return time.time_ns() // 1_000_000

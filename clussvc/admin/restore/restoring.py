@@ -20,6 +20,7 @@ from clussvc.admin.restore.ignored_values import ignored_values
 from clussvc.api.requests import Change
 from clussvc.global_update.object_values import NODE, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
+from clussvc.model.user_input.phrases import abbreviated
 
 IDENTIFIERS: Final = "identifiers"
 """The section that marks a backup's document: for each kind of object, the names by id."""
@@ -101,9 +102,8 @@ def kept_objects(config: Config, document: Plain) -> Iterator[str]:
     objects = zip(known, (present["Group"], present["Resource"], [*config.fence_devices.values()]), strict=True)
     kept = [f"{kind} {each.name}" for kind, some in objects for each in some if each.name.casefold() not in known[kind]]
     if kept:
-        more = f" and {len(kept) - KEPT_SHOWN_MAX} more" if kept[KEPT_SHOWN_MAX:] else ""
         yield (
-            f"The restore keeps what is not in the backup: {', '.join(kept[:KEPT_SHOWN_MAX])}{more}. "
+            f"The restore keeps what is not in the backup: {abbreviated(kept, KEPT_SHOWN_MAX)}. "
             "With --prune it deletes that."
         )
 

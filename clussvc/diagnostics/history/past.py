@@ -30,7 +30,7 @@ from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time
 from clussvc.model.suggestions import advice
-from clussvc.model.voting.missing_votes import joined
+from clussvc.model.user_input.phrases import joined
 
 NO_ENTRIES: Final = "The service log of {} has no entries for that time."
 LOOKBACK_MS: Final = 30_000

@@ -8,7 +8,7 @@ from functools import partial
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import HealthFault
-from clussvc.model.voting.missing_votes import joined
+from clussvc.model.user_input.phrases import joined
 
 
 def disk_problems(snapshot: Snapshot) -> Iterator[Problem]:

@@ -21,7 +21,7 @@ from clussvc.model.security.secrets import masked_text
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, NodePhase
 from clussvc.model.suggestions import advice
-from clussvc.model.voting.missing_votes import joined
+from clussvc.model.user_input.phrases import joined
 from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED, is_store_url
 
 

@@ -40,7 +40,7 @@ def check_addresses(config: Config, resource: Resource) -> Report | None:
             )
     if balancing:
         for node in config.nodes.values():
-            own = mine & {_address(text) for text in node.addresses}
+            own = mine & {parse_address(text) for text in node.addresses}
             if own:
                 return _claimed_twice(
                     min(own, key=str),
@@ -53,11 +53,12 @@ def check_addresses(config: Config, resource: Resource) -> Report | None:
 def _claimed(resource: Resource) -> frozenset[Address | None]:
     """Return the addresses of a resource that can be parsed so far."""
     if resource.type == _IP_ADDRESS:
-        return frozenset({_address(str(resource.private.get("Address", "")).strip())}) - {None}
+        return frozenset({parse_address(str(resource.private.get("Address", "")).strip())}) - {None}
     return claimed_addresses(resource.private) if resource.type == TYPE_NAME else frozenset()
 
 
-def _address(text: str) -> Address | None:
+def parse_address(text: str) -> Address | None:
+    """Return the IP address in a text without its zone, or None if it is something else."""
     try:
         return ip_address(text.split("%")[0])
     except ValueError:

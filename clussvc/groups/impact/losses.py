@@ -17,14 +17,14 @@ from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import ResourceState
+from clussvc.model.user_input.phrases import abbreviated
 
 NAMES_MAX: Final = 10
 
 
 def listed(names: Iterable[str]) -> str:
     """Join names for a sentence, and count those beyond the first few."""
-    every = list(names)
-    return ", ".join(every[:NAMES_MAX]) + (f" and {len(every) - NAMES_MAX} more" if every[NAMES_MAX:] else "")
+    return abbreviated(list(names), NAMES_MAX)
 
 
 def lost_data(before: Config, after: Config) -> Iterator[Caution]:

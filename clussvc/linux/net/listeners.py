@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import ipaddress
-import os
 import struct
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
+
+from clussvc.linux.process.procfs import all_processes, open_files
 
 _LISTEN: Final = "0A"
 
@@ -22,16 +23,16 @@ def describe_listener(port: int, address: str = "") -> str:
     PID namespace. Of several processes that share the socket, the one with the lowest id is named.
     """
     sockets = {f"socket:[{inode}]" for inode in _listening_inodes(port, address)}
-    for pid in sorted(int(each) for each in os.listdir("/proc") if each.isdecimal()) if sockets else ():
+    for pid in all_processes() if sockets else ():
         with contextlib.suppress(OSError):  # The process has exited, or may not be inspected.
-            if not sockets.isdisjoint(_open_files(pid)):
+            if not sockets.isdisjoint(open_files(pid)):
                 return f"{Path(f'/proc/{pid}/comm').read_text(errors='replace').strip()} (pid {pid})"
     return ""
 
 
 def listening_addresses(pid: int, port: int) -> set[IpAddress]:
     """Return the addresses at which a process listens on the port. Raises OSError."""
-    files = set(_open_files(pid))
+    files = set(open_files(pid))
     return {bound for bound, inode in _listeners(port) if f"socket:[{inode}]" in files}
 
 
@@ -66,9 +67,3 @@ def _listeners(port: int) -> Iterator[tuple[IpAddress, str]]:
                     count = len(words) // 4
                     packed = struct.pack(f"={count}I", *struct.unpack(f">{count}I", words))
                     yield ipaddress.ip_address(packed), fields[9]
-
-
-def _open_files(pid: int) -> Iterator[str]:
-    for descriptor in os.listdir(f"/proc/{pid}/fd"):
-        with contextlib.suppress(FileNotFoundError):
-            yield os.readlink(f"/proc/{pid}/fd/{descriptor}")

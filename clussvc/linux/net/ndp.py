@@ -9,7 +9,6 @@ answers for another interface's address.
 
 from __future__ import annotations
 
-import contextlib
 import socket
 import struct
 import time
@@ -18,6 +17,7 @@ from ipaddress import IPv6Address
 from pathlib import Path
 from typing import Final, Self
 
+from clussvc.linux.files import read_or_empty
 from clussvc.linux.net.arp import close_in_background, packet_socket
 from clussvc.linux.net.conflicts import BROADCAST, CHECK_S, LATE_FRAMES_MAX, AddressClaim, describe, find_holder
 from clussvc.linux.net.rtnetlink import Link
@@ -97,9 +97,7 @@ class NdpListener:
 
 def announce(link: Link, address: IPv6Address) -> None:
     """Advertise the address to all neighbours, overriding their caches. Raises OSError."""
-    router = False
-    with contextlib.suppress(OSError):
-        router = Path(f"/proc/sys/net/ipv6/conf/{link.name}/forwarding").read_text().strip() != "0"
+    router = read_or_empty(Path(f"/proc/sys/net/ipv6/conf/{link.name}/forwarding")) not in ("", "0")
     flags = _OVERRIDES | (_IS_ROUTER if router else 0)
     option = bytes((_TARGET_LINK, 1)) + link.hardware
     _send(link, _message(address, _ALL_NODES, _ADVERTISEMENT, flags, address, option))
@@ -135,8 +133,13 @@ def _message(
 ) -> bytes:
     body = _MESSAGE.pack(kind, 0, 0, flags, about.packed) + option
     summed = _PSEUDO.pack(source.packed, target.packed, len(body), socket.IPPROTO_ICMPV6) + body
-    total = sum(struct.unpack(f"!{len(summed) // 2}H", summed))
+    body = body[:2] + struct.pack("!H", checksum(summed)) + body[4:]
+    return _HEADER.pack(6 << 28, len(body), socket.IPPROTO_ICMPV6, _HOPS, source.packed, target.packed) + body
+
+
+def checksum(data: bytes) -> int:
+    """Return the Internet checksum (RFC 1071) of an even number of bytes."""
+    total: int = sum(struct.unpack(f"!{len(data) // 2}H", data))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)
-    body = body[:2] + struct.pack("!H", ~total & 0xFFFF) + body[4:]
-    return _HEADER.pack(6 << 28, len(body), socket.IPPROTO_ICMPV6, _HOPS, source.packed, target.packed) + body
+    return ~total & 0xFFFF

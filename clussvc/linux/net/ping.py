@@ -21,6 +21,8 @@ from typing import Final
 
 import structlog
 
+from clussvc.linux.net.ndp import checksum
+
 INTERVAL_S: Final = 1.0
 """Interval between echo requests to each target."""
 SILENCE_S: Final = 3.0
@@ -163,7 +165,7 @@ class Pinger:
         network.number = (network.number + 1) & 0xFFFF
         body = _ICMP.pack(network.family.request, 0, 0, 0x636C, network.number) + network.token
         # The kernel computes the ICMPv6 checksum, because it covers the addresses.
-        sum_ = _checksum(body) if network.family is _IPV4 else 0
+        sum_ = checksum(body) if network.family is _IPV4 else 0
         checked = _ICMP.pack(network.family.request, 0, sum_, 0x636C, network.number) + network.token
         for target in network.targets.values():
             # A target without a route counts as not replying.
@@ -227,11 +229,3 @@ def _all_but(kind: int) -> bytes:
     words = [0xFFFFFFFF] * 8
     words[kind >> 5] &= ~(1 << (kind & 31)) & 0xFFFFFFFF
     return struct.pack("@8I", *words)
-
-
-def _checksum(data: bytes) -> int:
-    """Return the Internet checksum (RFC 1071) of an even number of bytes."""
-    total: int = sum(struct.unpack(f"!{len(data) // 2}H", data))
-    while total >> 16:
-        total = (total & 0xFFFF) + (total >> 16)
-    return ~total & 0xFFFF

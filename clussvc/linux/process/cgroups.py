@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.procfs import cgroup_of, stat_fields
 from clussvc.linux.process.tree import is_kernel_thread, started_at
 from clussvc.linux.storage.mounts import mounts
 from clussvc.model.errors import ClusterError
@@ -130,7 +131,7 @@ class ControlGroup:
         """Return a process with a thread in uninterruptible sleep, which delays freezing; None if there is none."""
         for thread in self._threads():
             with contextlib.suppress(OSError):
-                if Path(f"/proc/{thread}/stat").read_bytes().rpartition(b") ")[2].startswith(b"D"):
+                if stat_fields(thread)[:1] == [b"D"]:
                     return _process_of(thread)
         return None
 
@@ -207,8 +208,8 @@ def _process_of(thread: int) -> int:
 
 def own_group() -> ControlGroup:
     """Return this process's cgroup. Raises ClusterError(``no-cgroups``) with the reason if it is unusable."""
-    path = _path_of("self")
-    if path is None or not any(_cgroup_mounts()):
+    path = cgroup_of("self")
+    if not path or not any(_cgroup_mounts()):
         raise _unusable("no file system of type cgroup2 is mounted")
     for group in _visible_groups(path):
         # With namespaces, the path may lead to another cgroup of the same name.
@@ -227,8 +228,8 @@ def find_group(name: str) -> ControlGroup | None:
 
 def group_of_process(pid: int) -> ControlGroup | None:
     """Return the cgroup of a process, or None if the process is gone or its cgroup is not visible."""
-    path = _path_of(str(pid))
-    groups = _visible_groups(path) if path is not None else ()
+    path = cgroup_of(pid)
+    groups = _visible_groups(path) if path else ()
     return next((group for group in groups if pid in group.direct_members()), None)
 
 
@@ -277,15 +278,6 @@ def _usable(group: ControlGroup) -> ControlGroup:
 
 def _unusable(reason: str) -> ClusterError:
     return ClusterError("no-cgroups", f"control groups cannot be used: {reason}")
-
-
-def _path_of(process: str) -> str | None:
-    """Return a process's cgroup v2 path, such as ``/system.slice/clussvc.service``."""
-    with contextlib.suppress(OSError):
-        for line in Path(f"/proc/{process}/cgroup").read_text().splitlines():
-            if line.startswith("0::"):
-                return line.removeprefix("0::")
-    return None
 
 
 def _cgroup_mounts() -> Iterator[tuple[str, str]]:

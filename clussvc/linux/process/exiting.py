@@ -15,6 +15,7 @@ import time
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.procfs import stat_fields
 from clussvc.linux.process.tree import KILL_ROUND_MS, ProcessInfo, started_at
 from clussvc.linux.storage.mounts import SHARED_FILE_SYSTEMS, mounts
 
@@ -62,7 +63,7 @@ def _freeing_threads(pid: int) -> dict[Path, int]:
     """Return the processor time of each live thread if all are running the kernel's exit code without memory."""
     ticks = {}
     for thread in Path(f"/proc/{pid}/task").iterdir():
-        fields = (thread / "stat").read_bytes().rpartition(b") ")[2].split()
+        fields = stat_fields(f"{pid}/task/{thread.name}")
         state, flags, address_space = fields[0], int(fields[6]), int(fields[20])
         if state in (b"Z", b"X"):
             continue

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_or_empty
 from clussvc.linux.process.cgroups import SERVICE_LEAF, ControlGroup, group_of_process, own_group
 from clussvc.linux.storage.mounts import mounts
 from clussvc.model.errors import ClusterError
@@ -171,9 +172,7 @@ def _enable(group: Path, controller: str) -> None:
 
 
 def _words(path: Path) -> list[str]:
-    with contextlib.suppress(OSError):
-        return path.read_text().split()
-    return []
+    return read_or_empty(path).split()
 
 
 def _own_v1_group(controller: str) -> Path | None:

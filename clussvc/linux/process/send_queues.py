@@ -22,6 +22,7 @@ from typing import Final
 
 from clussvc.linux.bpf import LINK_CREATE, MAP_CREATE, MAP_DELETE, MAP_UPDATE, PROG_LOAD, assemble, bpf
 from clussvc.linux.net import netlink
+from clussvc.linux.process.procfs import open_files
 from clussvc.linux.process.tree import ProcessSelector, living, signal_all
 
 HELD_MAX: Final = 65_536
@@ -63,12 +64,10 @@ def list_queues() -> list[SendQueue]:
 
 def queues_of(queues: Collection[SendQueue], pids: Iterable[int], cgroups: Collection[int]) -> list[SendQueue]:
     """Return the sockets that these processes have open, or that were created in the cgroups with these ids."""
-    targets = set()
+    targets: set[str] = set()
     for pid in pids if queues else ():
         with contextlib.suppress(OSError):
-            for name in os.listdir(f"/proc/{pid}/fd"):
-                with contextlib.suppress(FileNotFoundError):  # A process does not stop at once.
-                    targets.add(os.readlink(f"/proc/{pid}/fd/{name}"))
+            targets.update(open_files(pid))
     return [queue for queue in queues if queue.cgroup in cgroups or f"socket:[{queue.inode}]" in targets]
 
 

@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
+from clussvc.linux.process.procfs import all_processes, environment_of
 from clussvc.linux.syscalls import monotonic_ms, pidfd_open, pidfd_send_signal
 
 RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
@@ -56,13 +57,8 @@ class ProcessInfo:
 
 def list_processes() -> dict[int, ProcessInfo]:
     """Return all processes by pid."""
-    processes = {}
-    for name in os.listdir("/proc"):
-        if name.isdecimal():
-            process = _read_stat(int(name))
-            if process is not None:
-                processes[process.pid] = process
-    return processes
+    processes = map(_read_stat, all_processes())
+    return {process.pid: process for process in processes if process is not None}
 
 
 def _read_stat(pid: int) -> ProcessInfo | None:
@@ -119,21 +115,15 @@ def command_name(pid: int) -> str:
 
 def has_markers(pid: int, markers: Sequence[bytes]) -> bool:
     """Return whether every ``NAME=value`` is in the initial environment of the process."""
-    try:
-        with open(f"/proc/{pid}/environ", "rb", buffering=0) as environ:
-            text = b"".join(iter(lambda: environ.read(65536), b""))
-    except OSError:
-        return False
-    entries = text.split(b"\0")
-    return all(marker in entries for marker in markers)
+    entries = environment_of(pid)
+    return bool(entries) and all(marker in entries for marker in markers)
 
 
 def marker_of(pid: int, name: str) -> str | None:
     """Return the value of a variable in the initial environment of a process."""
-    with contextlib.suppress(OSError):
-        for entry in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
-            if entry.startswith(name.encode() + b"="):
-                return os.fsdecode(entry[len(name) + 1 :])
+    for entry in environment_of(pid):
+        if entry.startswith(name.encode() + b"="):
+            return os.fsdecode(entry[len(name) + 1 :])
     return None
 
 
@@ -155,18 +145,10 @@ def descendants(processes: Mapping[int, ProcessInfo], roots: Iterable[int]) -> s
 def children_of_thread(native_id: int) -> set[int]:
     """Return the unreaped children of one thread of this process; empty if the kernel does not list them."""
     try:
-        listed = os.open(f"/proc/self/task/{native_id}/children", os.O_RDONLY | os.O_CLOEXEC)
-    except OSError:
-        return set()
-    try:
-        text = b""
-        while chunk := os.read(listed, 1 << 16):
-            text += chunk
-        return {int(token) for token in text.split()}
+        with open(f"/proc/self/task/{native_id}/children", "rb", buffering=0) as listed:
+            return {int(token) for token in listed.read().split()}
     except (OSError, ValueError):
         return set()
-    finally:
-        os.close(listed)
 
 
 def own_children() -> set[int]:

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.host.distribution import package_hint
+from clussvc.linux.process.programs import run_tool
 from clussvc.model.errors import ClusterError
 
 RUN_DIRECTORY: Final = Path("/run/clussvc-drbd")
@@ -61,20 +62,9 @@ def read_superblock(disk: str, end_bytes: int = 0) -> Superblock | None:
 def run(argv: Sequence[str]) -> tuple[int, str]:
     """Return the status and output of a command. Raises ClusterError: ``program-not-found``, ``command-stuck``."""
     try:
-        done = subprocess.run(
-            argv,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            check=False,
-            timeout=COMMAND_TIMEOUT_S,
-            env={**os.environ, "LC_ALL": "C"},
-        )
+        return run_tool(argv, COMMAND_TIMEOUT_S)
     except FileNotFoundError as error:
         raise ClusterError("program-not-found", f"there is no program {argv[0]} on this node") from error
-    except subprocess.TimeoutExpired as error:
-        raise ClusterError("command-stuck", f"{argv[0]} did not finish within {COMMAND_TIMEOUT_S:g} s") from error
-    return done.returncode, done.stdout.decode(errors="replace").strip()
 
 
 def _must(*argv: str) -> str:

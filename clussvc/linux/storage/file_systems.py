@@ -150,15 +150,6 @@ def rescan_size(device: str) -> None:
         Path("/sys/class/block", os.path.basename(device), "device", "rescan").write_text("1")
 
 
-def sync_mount_point(point: str) -> None:
-    """Sync the mount point. Raises OSError if the file system no longer accepts writes."""
-    directory = os.open(point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
-
-
 def read_directly(device: str) -> bytes:
     """Read the first block from the device itself, bypassing the cache. Raises OSError if that fails."""
     file = os.open(device, os.O_RDONLY | os.O_CLOEXEC | os.O_DIRECT)

@@ -22,9 +22,9 @@ from typing import Final
 from clussvc.linux.storage.mount_namespaces import current_view
 from clussvc.linux.storage.mounts import mounts
 from clussvc.linux.storage.unmounting import FITHAW, SHUTDOWN, STOPPED_S, WITHOUT_LOG, unmount
+from clussvc.linux.syscalls import LIBC
 
 _FIFREEZE: Final = 0xC0045877
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 class Freezer:
@@ -88,7 +88,7 @@ def discard_unmounted(device: str, kind: str) -> None:
     """
     point = tempfile.mkdtemp(prefix="clussvc-thaw-")
     try:
-        if _LIBC.mount(os.fsencode(device), os.fsencode(point), kind.encode(), ctypes.c_ulong(0), None):
+        if LIBC.mount(os.fsencode(device), os.fsencode(point), kind.encode(), ctypes.c_ulong(0), None):
             number = ctypes.get_errno()
             raise OSError(number, os.strerror(number), device)
         try:

@@ -17,16 +17,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.procfs import entries, link_target, other_processes
 from clussvc.linux.storage import unix_sockets
-from clussvc.linux.storage.mount_namespaces import MountView, current_view, entries, link_target, other_processes
+from clussvc.linux.storage.mount_namespaces import MountView, current_view
 from clussvc.linux.storage.mounts import Mount, unescaped
+from clussvc.linux.syscalls import LIBC
 
 _AT_FDCWD: Final = -100
 _AT_STATX_DONT_SYNC: Final = 0x4000
 _STATX_TYPE: Final = 1
 _STATX: Final = struct.Struct("=28xH98x4I112x")
 """struct statx of linux/stat.h: the mode, then major and minor of the special file and of its file system."""
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +51,7 @@ class _Status:
 def _status(path: str) -> _Status | None:
     """Like stat(2), but served from the kernel's cache, so that a dead NFS server or FUSE daemon cannot block it."""
     buffer = ctypes.create_string_buffer(_STATX.size)
-    if _LIBC.statx(_AT_FDCWD, os.fsencode(path), _AT_STATX_DONT_SYNC, _STATX_TYPE, buffer):
+    if LIBC.statx(_AT_FDCWD, os.fsencode(path), _AT_STATX_DONT_SYNC, _STATX_TYPE, buffer):
         return None
     mode, special_major, special_minor, major, minor = _STATX.unpack(buffer.raw)
     special = os.makedev(special_major, special_minor) if stat.S_ISBLK(mode) else None

@@ -16,6 +16,7 @@ import struct
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_or_empty
 from clussvc.model.errors import ClusterError
 
 _CONTROL: Final = "/dev/loop-control"
@@ -107,9 +108,7 @@ def writers_of(file: str) -> list[str]:
 
 def has_barrier(device: str) -> bool:
     """Return whether a loop device is limited to BARRIER_BYTES."""
-    with contextlib.suppress(OSError):
-        return int(Path("/sys/block", os.path.basename(device), "loop/sizelimit").read_text()) == BARRIER_BYTES
-    return False
+    return read_or_empty(Path("/sys/block", os.path.basename(device), "loop/sizelimit")) == str(BARRIER_BYTES)
 
 
 def limit_size(device: str, limit_bytes: int) -> None:
@@ -127,9 +126,7 @@ def limit_size(device: str, limit_bytes: int) -> None:
 
 def attachment(device: str) -> str:
     """Return a value that changes whenever a loop device is attached or detached; empty before Linux 5.15."""
-    with contextlib.suppress(OSError):
-        return Path("/sys/block", os.path.basename(device), "diskseq").read_text().strip()
-    return ""
+    return read_or_empty(Path("/sys/block", os.path.basename(device), "diskseq"))
 
 
 def is_attached(device: str, file: str, known: str) -> bool:

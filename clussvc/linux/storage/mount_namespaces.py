@@ -6,20 +6,20 @@ A namespace is entered by a thread of this process, so it does not need to conta
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
+from clussvc.linux.process.procfs import describe_process, entries, link_target, other_processes
 from clussvc.linux.storage.mounts import Mount, mounts
+from clussvc.linux.syscalls import LIBC
 
 ENTER_TIMEOUT_S: Final = 2.0
 """How long a function may run in another namespace, where a path may lead through a dead network file system."""
 _CLONE_FS: Final = 0x200
 _CLONE_NEWNS: Final = 0x20000
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 T = TypeVar("T")
 
@@ -87,7 +87,7 @@ def run_in(namespace: Namespace, work: Callable[[MountView], T]) -> T | None:
             handle = os.open(namespace.handle, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
             try:
                 # A thread can change its namespace only after it has stopped sharing its root directory.
-                entered = _LIBC.unshare(_CLONE_FS) == 0 and _LIBC.setns(handle, _CLONE_NEWNS) == 0
+                entered = LIBC.unshare(_CLONE_FS) == 0 and LIBC.setns(handle, _CLONE_NEWNS) == 0
             finally:
                 os.close(handle)
             if entered:
@@ -112,32 +112,3 @@ def other_namespaces() -> list[Namespace]:
         if mount.kind == "nsfs" and mount.root.startswith("mnt:["):
             found.setdefault(mount.root, Namespace(handle=mount.point, description=f"the namespace {mount.point}"))
     return [each for each in found.values() if each is not OWN]
-
-
-def other_processes() -> list[int]:
-    """Return the pids of all processes except this one."""
-    own = os.getpid()
-    return [int(name) for name in os.listdir("/proc") if name.isdecimal() and int(name) != own]
-
-
-def describe_process(pid: int) -> str:
-    """Return the name and pid of a process for messages."""
-    with contextlib.suppress(OSError), open(f"/proc/{pid}/comm", encoding="utf-8", errors="replace") as file:
-        return f"{file.read().strip()} (process {pid})"
-    return f"process {pid}"
-
-
-def entries(directory: str) -> list[str]:
-    """Return the paths in a directory; none if it has disappeared."""
-    try:
-        return [f"{directory}/{name}" for name in os.listdir(directory)]
-    except OSError:
-        return []
-
-
-def link_target(link: str) -> str:
-    """Return the target of a link; empty if it has disappeared."""
-    try:
-        return os.readlink(link)
-    except OSError:
-        return ""

@@ -8,6 +8,8 @@ import os
 import re
 from typing import Final
 
+from clussvc.linux.syscalls import LIBC
+
 _FSOPEN: Final = 430
 _FSCONFIG: Final = 431
 _FSOPEN_CLOEXEC: Final = 1
@@ -20,12 +22,11 @@ _GENERIC: Final = re.compile(
     r"|r?(private|shared|slave|unbindable|bind)|remount|move|(fs|def|root)?context|seclabel|[xX]-.*|verity\..*"
 )
 """The options that mount(8) handles itself or turns into flags, so that the file system never sees them."""
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 def rejected(kind: str, options: str) -> list[str]:
     """Return the options that the file system's driver rejects. Older kernels accept everything until the mount."""
-    context = _LIBC.syscall(_FSOPEN, kind.encode(), _FSOPEN_CLOEXEC)
+    context = LIBC.syscall(_FSOPEN, kind.encode(), _FSOPEN_CLOEXEC)
     if context < 0:
         return []
     try:
@@ -40,4 +41,4 @@ def _is_invalid(context: int, option: str) -> bool:
     if len(value) > 255 or b'"' in value:
         return False  # Only mount(8) knows how to pass these.
     command, argument = (_SET_STRING, value) if assigns else (_SET_FLAG, None)
-    return bool(_LIBC.syscall(_FSCONFIG, context, command, name, argument, 0)) and ctypes.get_errno() == errno.EINVAL
+    return bool(LIBC.syscall(_FSCONFIG, context, command, name, argument, 0)) and ctypes.get_errno() == errno.EINVAL

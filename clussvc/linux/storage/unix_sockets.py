@@ -7,7 +7,6 @@ for one network namespace at a time.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import socket
 import struct
@@ -15,7 +14,8 @@ import threading
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from clussvc.linux.storage.mount_namespaces import link_target, other_processes
+from clussvc.linux.process.procfs import link_target, other_processes
+from clussvc.linux.syscalls import LIBC
 
 _NETLINK_SOCK_DIAG: Final = 4
 _SOCK_DIAG_BY_FAMILY: Final = 20
@@ -33,7 +33,6 @@ _SOCKET: Final = struct.Struct("=4xI8x")
 """struct unix_diag_msg: the inode of the socket."""
 _VFS: Final = struct.Struct("=2xH4xI")
 """The first attribute: its type, and the device of struct unix_diag_vfs."""
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 def bound_on(devices: Collection[int]) -> set[str]:
@@ -58,7 +57,7 @@ def bound_on(devices: Collection[int]) -> set[str]:
 def _enter(handle: str) -> None:
     """Move this thread into a network namespace. After a failure, its current one is merely searched again."""
     with open(handle, "rb") as file:
-        _LIBC.setns(file.fileno(), _CLONE_NEWNET)
+        LIBC.setns(file.fileno(), _CLONE_NEWNET)
 
 
 def _bound() -> Iterator[tuple[int, int]]:

@@ -19,10 +19,12 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.linux.process.procfs import describe_process
 from clussvc.linux.storage import holders, locked_mounts, loop_devices
 from clussvc.linux.storage.file_systems import is_free
-from clussvc.linux.storage.mount_namespaces import OWN, MountView, describe_process, other_namespaces, run_in
+from clussvc.linux.storage.mount_namespaces import OWN, MountView, other_namespaces, run_in
 from clussvc.linux.storage.mounts import Mount, mounts
+from clussvc.linux.syscalls import LIBC
 from clussvc.model.errors import ClusterError
 
 RELEASE_TIMEOUT_S: Final = 3.0
@@ -42,7 +44,6 @@ _RECURSIVELY_PRIVATE: Final = 0x4000 | 0x40000
 """MS_REC and MS_PRIVATE of mount(2)."""
 _NO_DEVICE: Final = (errno.ENOENT, errno.ENXIO, errno.ENODEV, errno.ENOMEDIUM)
 _UNKNOWN_USER: Final = "the kernel (an NFS export, an overlay mount, or a mount in a namespace that is not visible)"
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -134,7 +135,7 @@ class _Release:
         if sync_s is not None and not _sync_or_shut_down(point, sync_s):
             self._warn(f"writes to {point} did not reach the disk within {sync_s:g} s; the file system was shut down")
         # A frozen file system outlives its last mount, and its writers cannot be killed.
-        _control(point, FITHAW, 0)
+        control_file_system(point, FITHAW, 0)
 
     def _attempt(self, search_s: float) -> tuple[list[int], list[str]]:
         """Unmount what is idle. Returns the processes to kill, and descriptions of whatever else holds the disk."""
@@ -224,19 +225,19 @@ def _sync_or_shut_down(point: str, limit_s: float) -> bool:
     done = threading.Event()
 
     def sync() -> None:
-        _LIBC.syncfs(directory)
+        LIBC.syncfs(directory)
         os.close(directory)
         done.set()
 
     threading.Thread(target=sync, name="sync", daemon=True).start()
     if done.wait(limit_s):
         return True
-    _control(point, SHUTDOWN, WITHOUT_LOG)
+    control_file_system(point, SHUTDOWN, WITHOUT_LOG)
     done.wait(STOPPED_S)
     return False
 
 
-def _control(point: str, request: int, argument: int) -> None:
+def control_file_system(point: str, request: int, argument: int) -> None:
     """Send an ioctl to a file system, which may not support it."""
     with contextlib.suppress(OSError):
         directory = os.open(point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -248,7 +249,7 @@ def _control(point: str, request: int, argument: int) -> None:
 
 def unmount(point: str, flags: int = 0) -> None:
     """Unmount the topmost mount at a path, which flushes its writes. Raises OSError."""
-    if _LIBC.umount2(os.fsencode(point), _NOFOLLOW | flags):
+    if LIBC.umount2(os.fsencode(point), _NOFOLLOW | flags):
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), point)
 
@@ -256,7 +257,7 @@ def unmount(point: str, flags: int = 0) -> None:
 def _detach(point: str) -> None:
     """Lazily unmount a file system that is mounted on a directory of the disk. Its users are not killed."""
     # Otherwise, removing a recursive bind mount of /dev would propagate and unmount the real /dev/pts.
-    if _LIBC.mount(None, os.fsencode(point), None, ctypes.c_ulong(_RECURSIVELY_PRIVATE), None) == 0:
+    if LIBC.mount(None, os.fsencode(point), None, ctypes.c_ulong(_RECURSIVELY_PRIVATE), None) == 0:
         unmount(point, _DETACH)
 
 

@@ -13,12 +13,12 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-import subprocess
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
 from clussvc.linux.host.distribution import package_hint
+from clussvc.linux.process.programs import run_tool
 from clussvc.model.errors import ClusterError
 
 COMMAND_TIMEOUT_S: Final = 30.0
@@ -28,25 +28,11 @@ _SKIP_SUSPENDED: Final = "devices{ignore_suspended_devices=1}"
 
 
 def _run(argv: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
-    environment = {**os.environ, "LC_ALL": "C", "LVM_SUPPRESS_FD_WARNINGS": "1"}
     try:
-        done = subprocess.run(
-            argv,
-            input=stdin,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            check=False,
-            timeout=COMMAND_TIMEOUT_S,
-            env=environment,
-        )
+        return run_tool(argv, COMMAND_TIMEOUT_S, stdin=stdin, variables={"LVM_SUPPRESS_FD_WARNINGS": "1"})
     except FileNotFoundError as error:
         package = package_hint({"cryptsetup": "cryptsetup-bin", "dmsetup": "dmsetup"}.get(argv[0], "lvm2"))
         raise ClusterError("program-not-found", f"there is no {argv[0]} on this node: install {package}") from error
-    except subprocess.TimeoutExpired as error:
-        raise ClusterError(
-            "command-stuck", f"{argv[0]} did not finish within {COMMAND_TIMEOUT_S:g} s", retryable=True
-        ) from error
-    return done.returncode, done.stdout.decode(errors="replace").strip()
 
 
 # --- LVM --------------------------------------------------------------------------------------------------------------

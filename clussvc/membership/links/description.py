@@ -9,8 +9,8 @@ from typing import Final, assert_never
 
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import Channel, LinkFault
-from clussvc.model.voting.missing_votes import joined
 
 CLAUSES_MAX: Final = 4
 NAMES_MAX: Final = 5

@@ -8,15 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from clussvc.model.user_input.phrases import joined
+
 QUORUM_LOST: Final = "quorum was lost"
 
 _TOGETHER_MS: Final = 1_000
 """Nodes whose silences differ by no more than this are named in one clause."""
-
-
-def joined(names: Sequence[str]) -> str:
-    """Join names for a sentence: ``A, B and C``."""
-    return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 
 def describe_missing_votes(silent_ms: Mapping[str, int], others: Mapping[str, Sequence[str]]) -> str:

@@ -29,6 +29,7 @@ from typing import TypeVar
 from clussvc.model.ids import HostId
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.user_input.phrases import joined
 from clussvc.nlb.bucket_map import BUCKET_COUNTS, BUCKETS_COMPATIBLE, WEIGHT_MAX
 from clussvc.nlb.config.port_rule import (
     DEFAULT_RULES,
@@ -157,7 +158,7 @@ class ClusterParameters:
         if not 5 <= self.tolerance <= 100:
             problems.append(f"AliveMsgTolerance is {self.tolerance}; give a number of periods in 5..100.")
         if self.bucket_count not in BUCKET_COUNTS:
-            problems.append(f"BucketCount is {self.bucket_count}; give one of {_listed(BUCKET_COUNTS)}.")
+            problems.append(f"BucketCount is {self.bucket_count}; give one of {joined(BUCKET_COUNTS, 'or')}.")
         if not 1 <= self.tcp_timeout_s <= 86_400:
             problems.append(f"TCPConnectionTimeout is {self.tcp_timeout_s}; give seconds in 1..86400.")
         if not 1 <= self.ipsec_timeout_s <= 604_800:
@@ -377,7 +378,7 @@ def read_parameters(values: Mapping[str, PropertyValue]) -> tuple[NlbParameters 
     mode = next((mode for mode in OperationMode if mode.value == text("OperationMode").lower()), None)
     if mode is None:
         problems.append(
-            f"OperationMode is {text('OperationMode')!r}; give {_listed(each.value for each in OperationMode)}."
+            f"OperationMode is {text('OperationMode')!r}; give {joined((mode.value for mode in OperationMode), 'or')}."
         )
     mac = parse_mac(text("ClusterNetworkAddress"))
     if mac is None and text("ClusterNetworkAddress"):
@@ -458,7 +459,7 @@ def parse_host(text: str) -> HostParameters | str:
     persist = [token.strip().lower() for token in single.get("persist", "").split(",") if token.strip()]
     initial = single.get("state", "started").lower()
     if initial not in states or not set(persist) <= set(states):
-        return f"Host parameters {text!r}: the states are {_listed(states)}."
+        return f"Host parameters {text!r}: the states are {joined(states, 'or')}."
     return HostParameters(
         node=fields[0],
         host=HostId(int(single["priority"])),
@@ -517,8 +518,3 @@ def _repeated(values: Sequence[_Value]) -> list[_Value]:
 
 def _names(hosts: Sequence[HostParameters], number: int) -> str:
     return " and ".join(repr(host.node) for host in hosts if host.host == number)
-
-
-def _listed(fields: Iterable[object]) -> str:
-    *most, last = map(str, fields)
-    return f"{', '.join(most)} or {last}" if most else last

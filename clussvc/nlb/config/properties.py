@@ -121,7 +121,7 @@ def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties 
     if interface and not _ADAPTER.fullmatch(interface):
         wrong.append(f"Interface is {interface!r}, which cannot be the name of a network interface.")
     interfaces = {}
-    for text in _texts(values, "HostInterfaces"):
+    for text in list_property(values, "HostInterfaces"):
         fields = text.split()
         if len(fields) != 2 or not _ADAPTER.fullmatch(fields[1]):
             wrong.append(f"HostInterfaces has {text!r}; write NODE ADAPTER, such as 'NODE1 eth1'.")
@@ -133,7 +133,7 @@ def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties 
         wrong.append(f"FilterMode is {values['FilterMode']!r}; give auto, generic or native.")
     if balancing is not None:
         wrong += _unsupported(balancing.cluster)
-    admin_states, state_problems = parse_admin_states(_texts(values, "HostStates"))
+    admin_states, state_problems = parse_admin_states(list_property(values, "HostStates"))
     wrong += state_problems
     if balancing is None or filter_mode is None or wrong:
         return None, tuple(wrong)
@@ -188,7 +188,7 @@ def team_id(values: Mapping[str, PropertyValue]) -> str:
 
 def claimed_addresses(values: Mapping[str, PropertyValue], *, primary: bool = False) -> frozenset[Address]:
     """Return the virtual addresses, or only the primary one, from properties that may be incomplete or invalid."""
-    further = () if primary else _texts(values, "VirtualIPAddresses")
+    further = () if primary else list_property(values, "VirtualIPAddresses")
     texts = (str(values.get("ClusterIPAddress", "")), *further)
     found = set()
     for text in texts:
@@ -204,6 +204,7 @@ def properties_digest(values: Mapping[str, PropertyValue]) -> str:
     return hashlib.blake2b(repr(sorted(values.items())).encode(), digest_size=8).hexdigest()
 
 
-def _texts(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:
+def list_property(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:
+    """Return the items of a list property; none if it is not set."""
     value = values.get(name, ())
     return value if isinstance(value, tuple) else ()

@@ -27,6 +27,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import TYPE_CHECKING, Final
 
 from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.tickle import tracks_connections
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.native import NLB_REASONS, NlbFlows, NlbProgram, NlbTable
@@ -385,7 +386,7 @@ class XdpFilter:
             self._local_servers.clear()
         forgotten = 0
         with _kernel_errors("compare the packet filter's flows with the sockets of this machine"):
-            may_forward = netlink.tracks_connections()
+            may_forward = tracks_connections()
             silent_ms = _SILENT_TRACKED_MS if may_forward else _SILENT_MS
             before = max(0, NlbProgram.ticks() - round(silent_ms / self._tick_ms))
             # Read the flows first, so that a socket created meanwhile is in the list of sockets.

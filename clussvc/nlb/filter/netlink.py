@@ -7,7 +7,6 @@ import socket
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
 from clussvc.linux.net import netlink, rtnetlink
@@ -82,14 +81,6 @@ def _link_attributes(index: int) -> dict[int, bytes]:
         raise
     assert kind == _RTM_NEWLINK, kind
     return netlink.attributes(body[_LINK.size :])
-
-
-def tracks_connections() -> bool:
-    """Return whether this network namespace uses connection tracking (conntrack), which NAT requires."""
-    try:
-        return int(Path("/proc/sys/net/netfilter/nf_conntrack_count").read_text()) > 0
-    except (OSError, ValueError):
-        return False
 
 
 def tcp_sockets() -> tuple[set[TcpEndpoints], set[tuple[bytes, int]]]:

@@ -10,11 +10,12 @@ import hashlib
 import json
 import os
 import socket
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.files import short_path
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 
@@ -29,21 +30,11 @@ def socket_name(resource: ResourceId) -> str:
     return f"{_PREFIX}{hashlib.blake2b(resource.encode(), digest_size=6).hexdigest()}"
 
 
-@contextmanager
-def _short_path(directory: Path, name: str) -> Iterator[str]:
-    """Provide a short path to the socket, however long the path of its directory is."""
-    opened = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        yield f"/proc/self/fd/{opened}/{name}"
-    finally:
-        os.close(opened)
-
-
 def listen(directory: Path, name: str) -> socket.socket:
     """Create the listening socket, replacing one that a dead process left. Raises OSError."""
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     try:
-        with _short_path(directory, name) as path:
+        with short_path(directory, name) as path:
             Path(path).unlink(missing_ok=True)
             former = os.umask(0o177)
             try:
@@ -63,7 +54,7 @@ def connect_nonblocking(directory: Path, resource: ResourceId) -> socket.socket 
     sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     sock.setblocking(False)
     try:
-        with _short_path(directory, socket_name(resource)) as path:
+        with short_path(directory, socket_name(resource)) as path:
             sock.connect(path)
     except OSError:
         sock.close()
@@ -83,7 +74,7 @@ class HostConnection:
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
         self._socket.settimeout(limit_s)
         try:
-            with _short_path(directory, name or socket_name(resource)) as path:
+            with short_path(directory, name or socket_name(resource)) as path:
                 self._socket.connect(path)
         except OSError as error:
             self._socket.close()

@@ -22,12 +22,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.net.rtnetlink import Link
+from clussvc.linux.process.procfs import boot_id
 from clussvc.nlb.config.parameters import ClusterParameters
 from clussvc.nlb.mac import OperationMode
 
 LEDGER_FILE: Final = "kernel-settings"
 _PROC: Final = Path("/proc/sys/net")
-_BOOT: Final = Path("/proc/sys/kernel/random/boot_id")
 
 _SUFFICIENT: Final[Mapping[str, tuple[int, ...]]] = {"arp_ignore": (1, 2, 3, 8), "arp_announce": (2,)}
 """Values that are sufficient, so that a stricter value set by an administrator is kept. The kernel uses the maximum of
@@ -128,7 +128,7 @@ def _locked_ledger(directory: Path) -> Iterator[dict[str, Any]]:
         held: dict[str, Any] = {}
         with contextlib.suppress(FileNotFoundError, ValueError, KeyError):
             stored = json.loads((directory / LEDGER_FILE).read_text())
-            held = stored["settings"] if stored["boot"] == _BOOT.read_text().strip() else {}
+            held = stored["settings"] if stored["boot"] == boot_id() else {}
         yield held
     finally:
         os.close(lock)
@@ -139,5 +139,5 @@ def _write_ledger(directory: Path, ledger: Mapping[str, Any]) -> None:
         (directory / LEDGER_FILE).unlink(missing_ok=True)
         return
     fresh = directory / f"{LEDGER_FILE}.new"
-    fresh.write_text(json.dumps({"boot": _BOOT.read_text().strip(), "settings": ledger}))
+    fresh.write_text(json.dumps({"boot": boot_id(), "settings": ledger}))
     fresh.replace(directory / LEDGER_FILE)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux import archives
-from clussvc.linux.files import write_atomically
+from clussvc.linux.files import read_record, write_atomically
 from clussvc.model.errors import ClusterError
 
 COPY_TIMEOUT_S: Final = 60.0
@@ -31,7 +31,7 @@ class DisplacedFiles:
     def note(self, checkpoint: str, packed: bytes | None) -> None:
         """Record that these packed files were saved or restored and so need no backup. None clears the record."""
         with self._lock:
-            known, digest = self._read(), "" if packed is None else hashlib.sha256(packed).hexdigest()
+            known, digest = read_record(self._file), "" if packed is None else hashlib.sha256(packed).hexdigest()
             if known.get(checkpoint, "") != digest:
                 write_atomically(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
 
@@ -43,18 +43,12 @@ class DisplacedFiles:
         if not os.path.lexists(path) or (path.is_dir() and not path.is_symlink() and not any(path.iterdir())):
             return None
         state = _state_of(path)
-        if state == incoming or hashlib.sha256(state).hexdigest() == self._read().get(checkpoint):
+        if state == incoming or hashlib.sha256(state).hexdigest() == read_record(self._file).get(checkpoint):
             return None
         copy = _copy(path)
         # If the restore fails and is repeated, the same files are not copied again.
         self.note(checkpoint, _state_of(path))
         return copy
-
-    def _read(self) -> dict[str, str]:
-        try:
-            return dict(json.loads(self._file.read_text()))
-        except (OSError, ValueError, TypeError):
-            return {}
 
 
 def _state_of(path: Path) -> bytes:

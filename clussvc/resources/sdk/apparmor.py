@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_or_empty
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 
 SECURITY_FS: Final = Path("/sys/kernel/security/apparmor")
@@ -115,14 +116,7 @@ def _allows(profile: str, path: Path, access: str) -> bool:
 def _profile_file(program: Path) -> Path:
     candidates = [PROFILE_DIRECTORY / name for name in (".".join(program.parts[1:]), program.name)]
     # Older packages of MariaDB leave a file that contains only comments.
-    return next((each for each in candidates if re.search(r"(?m)^\s*[^#\s]", _text(each))), candidates[0])
-
-
-def _text(file: Path) -> str:
-    try:
-        return file.read_text("utf-8", errors="replace")
-    except OSError:
-        return ""
+    return next((each for each in candidates if re.search(r"(?m)^\s*[^#\s]", read_or_empty(each))), candidates[0])
 
 
 def _where_to_add(file: Path) -> str:
@@ -130,6 +124,6 @@ def _where_to_add(file: Path) -> str:
 
     Others include several, for generated rules or for the profiles of helper programs.
     """
-    local = re.findall(r"(?m)^\s*#?include\b.*<(local/[^>]+)>", _text(file))
+    local = re.findall(r"(?m)^\s*#?include\b.*<(local/[^>]+)>", read_or_empty(file))
     local.sort(key=lambda each: each != f"local/{file.name}")
     return f"to {PROFILE_DIRECTORY / local[0]}" if local else f"before the last brace of {file}"

@@ -9,8 +9,8 @@ import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from clussvc.linux.process.procfs import describe_process, entries, link_target, other_processes
 from clussvc.linux.process.tree import RESOURCE_MARKER
-from clussvc.linux.storage.mount_namespaces import describe_process, entries, link_target, other_processes
 from clussvc.resources.types.base import Resource
 
 

@@ -9,14 +9,13 @@ from __future__ import annotations
 
 import itertools
 import os
-import select
 import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.linux.process.programs import communicate
 from clussvc.linux.process.tree import kill_all, tree_of
-from clussvc.linux.syscalls import monotonic_ms, pidfd_open
 from clussvc.model.errors import ClusterError
 
 OUTPUT_BYTES_MAX: Final = 1 << 20
@@ -59,54 +58,14 @@ def run_command(argv: Sequence[str], environment: Mapping[str, str], limit_ms: i
     assert process.stdout is not None
     assert process.stderr is not None
     with process.stdout, process.stderr:
-        buffers = {process.stdout.fileno(): bytearray(), process.stderr.fileno(): bytearray()}
         try:
-            exited = _collect_output(process.pid, buffers, monotonic_ms() + limit_ms)
+            printed = communicate(process, limit_ms, OUTPUT_BYTES_MAX, until_full=True)
         finally:
             kill_all(tree_of(lambda: (process.pid,), f"{MARKER}={mark}"), KILL_TIMEOUT_MS)
             process.wait()
-    if not exited:
+    if printed is None:
         raise ClusterError(
             "command-stuck", f"{' '.join(argv)} did not end within {limit_ms} ms and was killed", retryable=True
         )
-    output, errors = (bytes(each) for each in buffers.values())
+    output, errors = printed
     return CommandResult(status=process.returncode, output=output, errors=errors)
-
-
-def _collect_output(pid: int, buffers: dict[int, bytearray], until_ms: int) -> bool:
-    """Read the output until the process exits or exceeds the output limit. Return False on timeout.
-
-    End of file does not indicate the exit, because other processes may keep the pipes open.
-    """
-    pidfd = pidfd_open(pid)
-    poller = select.poll()
-    for number in (pidfd, *buffers):
-        os.set_blocking(number, False)
-        poller.register(number, select.POLLIN)
-    exited = False
-    try:
-        while not exited and (left_ms := until_ms - monotonic_ms()) > 0:
-            for number, _ in poller.poll(left_ms):
-                if number == pidfd:
-                    exited = True
-                elif not _read_pipe(number, buffers[number]):
-                    poller.unregister(number)
-            exited = exited or any(len(buffer) >= OUTPUT_BYTES_MAX for buffer in buffers.values())
-    finally:
-        os.close(pidfd)
-    for number, buffer in buffers.items():
-        _read_pipe(number, buffer)
-    return exited
-
-
-def _read_pipe(number: int, buffer: bytearray) -> bool:
-    """Read the data available in a pipe. Return False at end of file."""
-    for _ in range(16):  # The writer may fill the pipe as fast as it is read.
-        try:
-            chunk = os.read(number, 1 << 16)
-        except BlockingIOError:
-            return True
-        if not chunk:
-            return False
-        buffer += chunk[: OUTPUT_BYTES_MAX - len(buffer)]
-    return True

@@ -90,7 +90,7 @@ class ServerType(ResourceType):
     @property
     def values(self) -> dict[str, PropertyValue]:
         """All private properties, with defaults filled in."""
-        return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
+        return current_values(self)
 
     @property
     def address(self) -> str:
@@ -131,3 +131,9 @@ def check_single_line(values: Values, *names: str) -> list[str]:
 def with_port(address: str, port: int | str) -> str:
     """Join an address and a port as in a URL."""
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+
+
+def current_values(instance: ResourceType) -> dict[str, PropertyValue]:
+    """Return all private properties of a type's resource, with defaults filled in."""
+    properties = instance.resource.properties
+    return complete_private(instance.info, {name: properties[name] for name in properties})

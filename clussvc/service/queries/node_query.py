@@ -41,10 +41,8 @@ import itertools
 import json
 import os
 import threading
-import time
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any, Final
 
 from clussvc import codec
@@ -60,9 +58,10 @@ from clussvc.eventlog.reading import read_log
 from clussvc.groups.providers import readiness_values
 from clussvc.linux import archives
 from clussvc.linux.net.link_timers import link_timer_facts
+from clussvc.linux.process.procfs import stat_fields
 from clussvc.linux.storage.multipath.gate import path_problems
 from clussvc.linux.storage.reserved_disks import reports_reservations
-from clussvc.linux.syscalls import boottime_s
+from clussvc.linux.syscalls import boottime_s, wall_ms
 from clussvc.membership.connectivity import reported_interface
 from clussvc.membership.links.description import describe_faults
 from clussvc.model.config import Node, Resource
@@ -126,7 +125,7 @@ class NodeQueries:
         view, sent = self._access.view(), [0]
 
         def build_reply() -> bytes:
-            sent[0] = _wall_ms()
+            sent[0] = wall_ms()
             return json.dumps({**question, "sent_ms": sent[0], "index": view.index}).encode()
 
         if node.id == view.node:
@@ -149,7 +148,7 @@ class NodeQueries:
                 FrameKind.NODE_QUERY,
                 build_reply,
             )
-            back_ms, answer = _wall_ms(), json.loads(reply)
+            back_ms, answer = wall_ms(), json.loads(reply)
         except (OSError, ValueError, ClusterError) as error:
             if was_stopped(node):
                 return {"silent": "its service is stopped"}
@@ -179,7 +178,7 @@ class NodeQueries:
 
     def answer(self, asked: bytes) -> bytes:
         """Answer a query. Never raises."""
-        received_ms, reply = _wall_ms(), {"silent": "it is busy with other queries", "busy": True}
+        received_ms, reply = wall_ms(), {"silent": "it is busy with other queries", "busy": True}
         topics: dict[str, Callable[[Payload], Payload]] = {
             "release": lambda _: releases(),
             **self._more,
@@ -218,7 +217,7 @@ class NodeQueries:
                 self._slots.release()
         if quoting := reply.keys() & _QUOTING:
             reply |= {name: self._access.redactor().redact_nested(reply[name]) for name in quoting}
-        return json.dumps({**reply, "came_ms": received_ms, "left_ms": _wall_ms()}).encode()
+        return json.dumps({**reply, "came_ms": received_ms, "left_ms": wall_ms()}).encode()
 
     def _machine(self, question: Payload) -> Payload:
         disks = self._disks() if question.get("devices") else ()
@@ -374,11 +373,7 @@ def _is_running(resource: Resource) -> bool:
 def machine_up_ms() -> int:
     """Return the time since process 1 started, which is also correct in a container."""
     try:
-        ticks = int(Path("/proc/1/stat").read_text().rpartition(")")[2].split()[19])
+        ticks = int(stat_fields(1)[19])
     except OSError:
         ticks = 0
     return round(1000 * (boottime_s() - ticks / os.sysconf("SC_CLK_TCK")))
-
-
-def _wall_ms() -> int:
-    return time.time_ns() // 1_000_000

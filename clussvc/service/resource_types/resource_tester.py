@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_or_empty
 from clussvc.linux.process.cgroups import ControlGroup, freezer_problem
 from clussvc.linux.process.tree import (
     RESOURCE_MARKER,
@@ -280,9 +281,7 @@ class _LifecycleTest:
         return grouped | (descendants(list_processes(), {monitor}) - {monitor})
 
     def _groups(self) -> Sequence[Path]:
-        with contextlib.suppress(OSError):
-            return [Path(line) for line in (self._directory / "groups").read_text().splitlines()]
-        return ()
+        return [Path(line) for line in read_or_empty(self._directory / "groups").splitlines()]
 
     def _remove_groups(self) -> None:
         """Remove the cgroups of a monitor that did not exit cleanly."""
@@ -308,10 +307,7 @@ class _LifecycleTest:
 
 
 def _last_lines(log: Path) -> Sequence[str]:
-    try:
-        return log.read_text(errors="replace").splitlines()[-LAST_LINES:]
-    except OSError:
-        return ()
+    return read_or_empty(log).splitlines()[-LAST_LINES:]
 
 
 def _since_ms(began_s: float) -> int:

@@ -8,7 +8,8 @@ from typing import Final
 from clussvc import api
 from clussvc.model.resources.mirrors import DISK_TYPES
 from cluster_cli import templates
-from cluster_cli.importers.file_servers.plan import Destination, PlannedResource, Properties
+from cluster_cli.importers.file_servers.plan import Destination, Properties
+from cluster_cli.importers.plans import PlannedResource
 from cluster_cli.session import CommandFailed, Session
 
 DEFAULT_GROUP: Final = "FILES"

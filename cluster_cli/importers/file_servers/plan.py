@@ -9,24 +9,14 @@ from typing import Any
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.user_input.text import normalize_name
 from cluster_cli.importers.file_servers.directories import Directories
 from cluster_cli.importers.file_servers.findings import Findings
+from cluster_cli.importers.plans import PlannedResource, reserve_name, sections
 
 Properties = dict[str, str | list[str]]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PlannedResource:
-    """A resource of the group."""
-
-    name: str
-    type: str
-    private: Mapping[str, str | list[str]]
-    needs: tuple[str, ...] = ()
 
 
 @dataclass(slots=True, kw_only=True)
@@ -52,11 +42,7 @@ class Destination:
     def new_name(self, suffix: str) -> str:
         """Reserve a resource name that begins with the group's."""
         wanted = normalize_name(f"{self.group} {suffix}"[: NAME_LENGTH_MAX - 6])
-        name, number = wanted, 1
-        while name.casefold() in self.taken:
-            name = f"{wanted} {(number := number + 1)}"
-        self.taken.add(name.casefold())
-        return name
+        return reserve_name(wanted, self.taken, " ")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -83,8 +69,7 @@ class Plan:
         if self.resources and self.destination.existing is None:
             yield api.group.create(group, None)
         for each in self._created():
-            yield api.resource.create(each.name, each.type, group, False, [], _assigned(each.private))
-            yield from (api.resource.add_dependency(each.name, needed) for needed in each.needs)
+            yield from each.changes(group)
 
     def lines(self) -> Iterator[str]:
         """Yield a description of what would be created, and of what would not."""
@@ -97,16 +82,10 @@ class Plan:
             for name, items in values.items():
                 if isinstance(items, list):
                     yield from (f"    {name}: {item}" for item in ([",".join(items)] if _is_short(name) else items))
-        sections = (
-            ("Directories:", [f"{old} -> {new}" for old, new in self.directories.used.items()]),
-            ("Before the group comes online:", self.steps),
-            ("When the group is online:", self.later_steps),
-            ("Notes:", self.findings.notes),
-            ("Not translated:", self.untranslated),
-        )
-        for title, messages in sections:
-            if messages:
-                yield from ("", title, *(f"  {each}" for each in messages))
+        directories = [f"{old} -> {new}" for old, new in self.directories.used.items()]
+        yield from sections({"Directories": directories})
+        yield from sections({"Before the group comes online": self.steps, "When the group is online": self.later_steps})
+        yield from sections({"Notes": self.findings.notes, "Not translated": self.untranslated})
 
     def data(self) -> dict[str, Any]:
         """Return the plan for JSON output."""
@@ -138,7 +117,3 @@ def _masked(values: Mapping[str, str | list[str]]) -> Properties:
         name: masked_text(value, is_value=True) if isinstance(value, str) else [*map(masked_text, value)]
         for name, value in values.items()
     }
-
-
-def _assigned(values: Mapping[str, str | list[str]]) -> list[Assigned]:
-    return [assigned(name, value) for name, value in values.items()]

@@ -7,10 +7,11 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from cluster_cli.importers.keepalived.plan import Election, Plan, PlannedGroup, PlannedResource, Tracked
+from cluster_cli.importers.keepalived.plan import Election, Plan, PlannedGroup, Tracked
 from cluster_cli.importers.keepalived.scripts import notifications
 from cluster_cli.importers.keepalived.syntax import Statement, refusal
 from cluster_cli.importers.keepalived.trackers import Trackers
+from cluster_cli.importers.plans import PlannedResource
 
 OWNER_PRIORITY: Final = 255
 

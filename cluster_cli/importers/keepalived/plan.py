@@ -10,21 +10,11 @@ from typing import Any
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.security.secrets import masked_text
+from cluster_cli.importers.plans import PlannedResource, assignments, reserve_name, sections
 
 Properties = Mapping[str, str | list[str]]
 Subnets = Sequence[IPv4Network | IPv6Network]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PlannedResource:
-    """A resource to create."""
-
-    name: str
-    type: str
-    private: Mapping[str, str]
-    needs: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,21 +73,16 @@ class Plan:
 
     def new_name(self, wanted: str) -> str:
         """Reserve a name. Unlike those of keepalived, names are case-insensitive and shared by all kinds of block."""
-        name, number = wanted, 1
-        while name.casefold() in self._names:
-            name = f"{wanted}-{(number := number + 1)}"
-        self._names.add(name.casefold())
-        return name
+        return reserve_name(wanted, self._names, "-")
 
     def changes(self) -> Iterator[Change]:
         """Yield the changes that create everything, offline."""
         for group in self.groups:
             yield api.group.create(group.name, None)
             if group.common:
-                yield api.group.set_properties(group.name, _assigned(group.common), [])
+                yield api.group.set_properties(group.name, assignments(group.common), [])
             for each in group.resources:
-                yield api.resource.create(each.name, each.type, group.name, False, [], _assigned(each.private))
-                yield from (api.resource.add_dependency(each.name, needed) for needed in each.needs)
+                yield from each.changes(group.name)
             if group.preferred:
                 yield api.group.set_owners(group.name, group.preferred)
 
@@ -107,9 +92,7 @@ class Plan:
             owners = f"preferably on {' '.join(group.preferred)}" if group.preferred else ""
             yield ", ".join(filter(None, (f"Group {group.name}", owners, _shown(group.common))))
             yield from (f"  {each.name}: {each.type} {_shown(each.private)}" for each in group.resources)
-        for title, messages in (("Notes:", self.notes), ("Not translated:", self.untranslated)):
-            if messages:
-                yield from ("", title, *(f"  {each}" for each in messages))
+        yield from sections({"Notes": self.notes, "Not translated": self.untranslated})
 
     def data(self) -> dict[str, Any]:
         """Return the plan for JSON output."""
@@ -138,7 +121,3 @@ def _masked(values: Properties) -> dict[str, str]:
 
 def _shown(values: Properties) -> str:
     return " ".join(f"{name}={shlex.quote(text)}" for name, text in _masked(values).items())
-
-
-def _assigned(values: Properties) -> list[Assigned]:
-    return [assigned(name, _parts(value)) for name, value in values.items()]

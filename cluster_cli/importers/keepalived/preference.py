@@ -61,7 +61,7 @@ def _drop_differing_interfaces(plan: Plan, versions: Sequence[PlannedGroup]) -> 
         return
     for private in (each.private for each in versions[0].resources):
         has_host_prefix = private.get("SubnetMask") == "32" or private.get("PrefixLength") == "128"
-        if has_host_prefix and not any(ip_address(private["Address"]) in subnet for subnet in plan.subnets):
+        if has_host_prefix and not any(ip_address(str(private["Address"])) in subnet for subnet in plan.subnets):
             return
     plan.note(f"The interfaces of {versions[0].name} differ between the nodes, so the subnet selects the interface.")
     for group in versions:
@@ -122,7 +122,7 @@ def _weigh(plan: Plan, group: PlannedGroup, *, gaps: Sequence[int], preempts: bo
 def _settings(group: PlannedGroup) -> object:
     """Return what must be equal on all nodes. The priority that a notify script receives need not be."""
     priority = re.compile(r"( INSTANCE .+ [A-Z]+) \d+$")
-    values = [{name: priority.sub(r"\1", text) for name, text in each.private.items()} for each in group.resources]
+    values = [{name: priority.sub(r"\1", str(text)) for name, text in each.private.items()} for each in group.resources]
     return group.common, sorted(sorted(each.items()) for each in values)
 
 

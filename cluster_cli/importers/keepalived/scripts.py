@@ -10,8 +10,9 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from clussvc.model.user_input.known_settings import command_line_problem
-from cluster_cli.importers.keepalived.plan import Plan, PlannedResource
+from cluster_cli.importers.keepalived.plan import Plan
 from cluster_cli.importers.keepalived.syntax import Statement, refusal
+from cluster_cli.importers.plans import PlannedResource
 
 DEFAULT_USER: Final = "keepalived_script"
 _SHELL_START: Final = re.compile(r"[<>(!{]|\[\[|\w+=|(if|for|while|case|exit|exec|cd)\b(?![\w./-])")

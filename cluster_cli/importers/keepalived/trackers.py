@@ -8,9 +8,10 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from cluster_cli.importers.keepalived.plan import Plan, PlannedGroup, PlannedResource, Tracked
+from cluster_cli.importers.keepalived.plan import Plan, PlannedGroup, Tracked
 from cluster_cli.importers.keepalived.scripts import account_of, command_of
 from cluster_cli.importers.keepalived.syntax import Statement, refusal
+from cluster_cli.importers.plans import PlannedResource
 
 POLL_MS: Final = 250
 """The interval for links and processes, of which keepalived is notified."""

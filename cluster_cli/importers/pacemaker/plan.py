@@ -11,6 +11,7 @@ from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
+from cluster_cli.importers.plans import sections
 
 T = TypeVar("T")
 
@@ -251,9 +252,7 @@ class ImportPlan:
             for resource in group.resources:
                 needs = f" (after {', '.join(each.name for each in resource.needs)})" if resource.needs else ""
                 yield f"  {resource.name}: {resource.type} {_shown({**resource.all_private, **resource.common})}{needs}"
-        for heading, sentences in (("Notes:", self.notes), ("Not translated:", self.untranslated)):
-            if sentences:
-                yield from ("", heading, *(f"  {sentence}" for sentence in sentences))
+        yield from sections({"Notes": self.notes, "Not translated": self.untranslated})
 
     def data(self) -> dict[str, Any]:
         """Return the plan for JSON output."""

@@ -188,7 +188,7 @@ def test_garbage_closes_only_its_own_connection(place: AdminFixture, raw: socket
     [
         call("Cluster", "no_such_method"),
         call("NoSuchObject", "status"),
-        call("Cluster", "_wall_ms"),
+        call("Cluster", "_tolerance"),
         call("Cluster", "execute", "x", "y"),
         call("Cluster", "access"),
         call("Group", "__init__"),

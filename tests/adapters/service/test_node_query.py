@@ -30,10 +30,10 @@ def nodes(tmp_path, monkeypatch):
     def ask_member(*words):
         question = words[-1]()
         with monkeypatch.context() as far:
-            far.setattr(node_query, "_wall_ms", lambda: clock[0] + HOUR_MS)
+            far.setattr(node_query, "wall_ms", lambda: clock[0] + HOUR_MS)
             return node_query.NodeQueries(there, file, None, {}).answer(question)
 
-    monkeypatch.setattr(node_query, "_wall_ms", lambda: clock[0])
+    monkeypatch.setattr(node_query, "wall_ms", lambda: clock[0])
     monkeypatch.setattr(node_query, "query_member", ask_member)
     monkeypatch.setattr(node_query, "load_tls_contexts", lambda keys: (None, None))
     here.inquire = lambda question, nodes=(): node_query.NodeQueries(here, file, None, {}).inquire(question, ["NODE2"])

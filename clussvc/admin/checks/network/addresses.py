@@ -6,8 +6,9 @@ These mistakes would otherwise show only when the resource is brought online, as
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 
+from clussvc.global_update.checks.addresses import parse_address
 from clussvc.membership.connectivity import subnet_of, subnets
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.messages import Message, Suggestion
@@ -32,7 +33,7 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
     if address is None:
         return None
     for node in config.nodes.values():
-        if address in map(_parse_address, node.addresses):
+        if address in map(parse_address, node.addresses):
             return _address_in_use(
                 resource,
                 address,
@@ -68,7 +69,7 @@ def _routing_refusal(config: Config, resource: Resource, address: IPv4Address | 
             continue
         narrower = [each for each in own if each.prefixlen > prefix]
         for node in config.nodes.values():
-            for peer in filter(None, map(_parse_address, node.addresses)):
+            for peer in filter(None, map(parse_address, node.addresses)):
                 if node.id != owner.id and peer in subnet and not any(peer in each for each in narrower):
                     reason = (
                         f"{owner.name} is not in the subnet {subnet}, so {address}/{prefix} would cut it off from"
@@ -86,7 +87,7 @@ def node_refusal(config: Config, name: str, addresses: tuple[str, ...], port: in
             if node.name.casefold() != name.casefold() and address in node.addresses and port == node.port:
                 return f"{address} is the address of node {node.name}"
         for resource in config.resources.values():
-            if (existing := _address(resource)) is not None and existing == _parse_address(address):
+            if (existing := _address(resource)) is not None and existing == parse_address(address):
                 return f"{address} belongs to resource {resource.name!r}, which moves between nodes"
     return ""
 
@@ -144,15 +145,8 @@ def has_host_prefix(resource: Resource) -> bool:
 
 
 def _address(resource: Resource) -> IPv4Address | IPv6Address | None:
-    found = _parse_address(str(resource.private.get("Address", "")).strip()) if resource.type in _VERSIONS else None
+    found = parse_address(str(resource.private.get("Address", "")).strip()) if resource.type in _VERSIONS else None
     return found if found is not None and found.version == _VERSIONS[resource.type] else None
-
-
-def _parse_address(text: str) -> IPv4Address | IPv6Address | None:
-    try:
-        return ip_address(text.partition("%")[0])
-    except ValueError:
-        return None
 
 
 def _configured_prefix(resource: Resource) -> int | None:

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_or_empty
 from clussvc.linux.storage import device_mapper
 
 SYSTEM: Path = Path("/sys")
@@ -33,7 +34,7 @@ class MultipathMap:
     @property
     def name(self) -> str:
         """Its current name in /dev/mapper."""
-        return _text(self.directory / "dm" / "name")
+        return read_or_empty(self.directory / "dm" / "name")
 
     @property
     def stable_name(self) -> str:
@@ -48,7 +49,7 @@ class MultipathMap:
 
     def paths(self) -> dict[str, bool]:
         """Return whether the kernel uses each path, by names such as ``sdb``. Preferred paths come first."""
-        names = {_text(each / "dev"): each.name for each in (self.directory / "slaves").iterdir()}
+        names = {read_or_empty(each / "dev"): each.name for each in (self.directory / "slaves").iterdir()}
         status = device_mapper.target_status(self.number)
         return {names[number]: state == "A" for number, state in _PATH_STATUS.findall(status) if number in names}
 
@@ -66,14 +67,6 @@ class MultipathMap:
         device_mapper.send_message(self.number, "queue_if_no_path" if queue else "fail_if_no_path")
 
 
-def _text(file: Path) -> str:
-    """Return the value of a sysfs attribute, or an empty string if there is none."""
-    try:
-        return file.read_text().strip()
-    except OSError:
-        return ""
-
-
 def _directory_of(device: str) -> Path | None:
     with contextlib.suppress(OSError):
         if stat.S_ISBLK((status := os.stat(device)).st_mode):
@@ -82,7 +75,7 @@ def _directory_of(device: str) -> Path | None:
 
 
 def _map_in(directory: Path) -> MultipathMap | None:
-    uuid = _text(directory / "dm" / "uuid")
+    uuid = read_or_empty(directory / "dm" / "uuid")
     return MultipathMap(directory=directory.resolve(), uuid=uuid) if uuid.startswith(_MAP_PREFIX) else None
 
 
@@ -112,7 +105,7 @@ def whole_map(device: str) -> MultipathMap | None:
 
 
 def _is_partition(directory: Path) -> bool:
-    return _PARTITION_UUID.match(_text(directory / "dm" / "uuid")) is not None
+    return _PARTITION_UUID.match(read_or_empty(directory / "dm" / "uuid")) is not None
 
 
 def maps_under(device: str) -> list[MultipathMap]:
@@ -138,7 +131,7 @@ def single_path_problem(device: str) -> str:
     directory = _directory_of(device)
     if directory is None:
         return ""
-    partition = _text(directory / "partition")
+    partition = read_or_empty(directory / "partition")
     disk = directory.parent if partition else directory
     found = next(filter(None, map(_map_in, disk.glob("holders/*"))), None)
     if found is None:
@@ -149,4 +142,4 @@ def single_path_problem(device: str) -> str:
 
 def disk_identity(path: str) -> str:
     """Return the identifier of the disk behind a path, which all its paths share; empty if the path is gone."""
-    return _text(SYSTEM / "block" / path / "device" / "wwid")
+    return read_or_empty(SYSTEM / "block" / path / "device" / "wwid")

@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.procfs import stat_fields
 from clussvc.model.ids import ResourceId
 
 SLOTS: Final = 32
@@ -86,9 +87,7 @@ def cpu_times(pid: int) -> dict[int, float]:
     used = {}
     try:
         for name in os.listdir(f"/proc/{pid}/task"):
-            with open(f"/proc/{pid}/task/{name}/stat", "rb", buffering=0) as stat:
-                text = stat.read(4096)
-            fields = text[text.rfind(b")") + 2 :].split()
+            fields = stat_fields(f"{pid}/task/{name}")
             used[int(name)] = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
     except (OSError, IndexError, ValueError):
         pass  # The process or one of its threads has just exited.

@@ -11,6 +11,8 @@ import contextlib
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.process.procfs import stat_fields
+
 CHECKS_PER_BUDGET: Final = 15
 SILENT_CHECKS: Final = 5
 """A third of the budget. Checks are counted instead of time, so that a pause of the service does not count."""
@@ -56,7 +58,7 @@ def _sample(pid: int) -> tuple[bool, dict[int, int]]:
     runnable, used_ns = False, {}
     for thread in Path(f"/proc/{pid}/task").iterdir():
         with contextlib.suppress(OSError, IndexError):
-            fields = (thread / "stat").read_bytes().rpartition(b") ")[2].split()
+            fields = stat_fields(f"{pid}/task/{thread.name}")
             runnable |= fields[0] == b"R"
             # The monitor takes real-time priority for the release itself.
             if int(thread.name) != pid and not int(fields[37]):

@@ -10,8 +10,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.process.procfs import boot_id
 
-_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _DEFAULT_DIRECTORY = "default"
 
 
@@ -22,7 +22,7 @@ def monitor_directory(run_dir: Path, monitor: str) -> Path:
 
 def dirty_monitors(run_dir: Path) -> tuple[str, ...]:
     """Return the names of the monitors that may have left something running, including doubtful cases."""
-    boot = _boot_id()
+    boot = boot_id()
     if not run_dir.exists():
         return ()
     names = sorted(directory.name for directory in run_dir.iterdir() if _is_dirty(directory, boot))
@@ -33,7 +33,7 @@ def mark_dirty(run_dir: Path, monitor: str) -> None:
     """Set the marker before a monitor is started. Raises OSError."""
     directory = monitor_directory(run_dir, monitor)
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    boot = _boot_id()
+    boot = boot_id()
     if _is_dirty(directory, boot):
         return
     # A service that dies here must not leave an empty marker.
@@ -56,7 +56,3 @@ def _is_dirty(directory: Path, boot: str) -> bool:
 
 def _marker(directory: Path) -> Path:
     return directory / "occupied"
-
-
-def _boot_id() -> str:
-    return _BOOT_ID.read_text().strip()

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.linux.syscalls import monotonic_ms, wall_ms
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LineKind
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input import units
@@ -79,7 +78,7 @@ class ResourceLog:
             self.dropped_bytes += len(data)
             return
         self._queued_bytes += len(data) + MESSAGE_OVERHEAD_BYTES
-        self._messages.append(_Message(_wall_ms(), kind, data, self.spool.size() if self.has_spool else 0))
+        self._messages.append(_Message(wall_ms(), kind, data, self.spool.size() if self.has_spool else 0))
         self._wake()
 
     def mark_state(self, state: ResourceState, detail: str) -> None:
@@ -110,7 +109,7 @@ class ResourceLog:
                 lines += self._flush(at_ms)
                 lines += [Line(at_ms, kind, piece) for line in data.splitlines() for piece in _pieces(line)]
         if flush or now_ms - self._incomplete_since_ms >= INCOMPLETE_LINE_MS:
-            lines += self._flush(_wall_ms())
+            lines += self._flush(wall_ms())
         return self._newest(lines, limit_bytes)
 
     def _take_in_order(self, limit_bytes: int) -> list[Line]:
@@ -165,7 +164,7 @@ class ResourceLog:
         markers = [line for line in older if line.kind == "cluster"]
         if dropped_bytes:
             text = f"about {units.rounded(dropped_bytes, 'B')} of output were dropped, because it came too fast"
-            markers.append(Line(kept[0].at_ms if kept else _wall_ms(), "cluster", text.encode()))
+            markers.append(Line(kept[0].at_ms if kept else wall_ms(), "cluster", text.encode()))
         return markers + kept
 
 
@@ -184,7 +183,3 @@ def _pieces(line: bytes) -> list[bytes]:
     if len(line) <= LINE_BYTES_MAX:
         return [line]
     return [line[start : start + LINE_BYTES_MAX] for start in range(0, len(line), LINE_BYTES_MAX)]
-
-
-def _wall_ms() -> int:
-    return time.time_ns() // 1_000_000

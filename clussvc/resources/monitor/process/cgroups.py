@@ -47,6 +47,7 @@ from clussvc.linux.process.cgroups import (
 )
 from clussvc.linux.process.exiting import ExitingProcesses
 from clussvc.linux.process.limits import V1_PREFIX_FILE, Limits, remove_v1_groups
+from clussvc.linux.process.procfs import cgroup_of
 from clussvc.linux.process.send_queues import list_queues, queues_of
 from clussvc.linux.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, ProcessInfo, marker_of
 from clussvc.model.errors import ClusterError
@@ -369,13 +370,13 @@ class MonitorCgroups:
         :mod:`clussvc.resources.monitor.process.escaped_pids`.
         """
         if self._base is not None:
-            self._escaped.record(pid for pid in orphans if f"/{self._base.path.name}/" not in _group_of(pid))
+            self._escaped.record(pid for pid in orphans if f"/{self._base.path.name}/" not in cgroup_of(pid))
 
     def is_elsewhere(self, pid: int, resource: ResourceId) -> bool:
         """Return whether a process is in the cgroup of another resource of this monitor."""
         if self._base is None:
             return False
-        _, here, below = _group_of(pid).partition(f"/{self._base.path.name}/resources/")
+        _, here, below = cgroup_of(pid).partition(f"/{self._base.path.name}/resources/")
         return bool(here) and below.split("/")[0] != _name(resource)
 
     def _sort_when_wanted(self) -> None:
@@ -416,14 +417,6 @@ def _move_in(home: ControlGroup) -> bool:
 def _kill(group: ControlGroup) -> None:
     if group.populated() and group.kill():
         group.wait_empty(KILL_ROUND_MS)
-
-
-def _group_of(pid: int) -> str:
-    with contextlib.suppress(OSError):
-        for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
-            if line.startswith("0::"):
-                return line
-    return ""
 
 
 def _name(resource: ResourceId) -> str:

@@ -10,12 +10,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
-
-_BOOT_ID: Final = Path("/proc/sys/kernel/random/boot_id")
 
 
 class EscapedPids:
@@ -41,7 +39,7 @@ class EscapedPids:
     def _read(self) -> dict[int, int]:
         with contextlib.suppress(OSError, ValueError):
             boot, *lines = self._file.read_text().splitlines()
-            if boot == _BOOT_ID.read_text().strip():
+            if boot == boot_id():
                 return {int(pid): int(started) for pid, started in (line.split() for line in lines)}
         return {}
 
@@ -49,5 +47,5 @@ class EscapedPids:
         if not found:
             self._file.unlink(missing_ok=True)
             return
-        lines = [_BOOT_ID.read_text().strip(), *(f"{pid} {started}" for pid, started in found.items())]
+        lines = [boot_id(), *(f"{pid} {started}" for pid, started in found.items())]
         replace_file(self._file, ("\n".join(lines) + "\n").encode())

@@ -24,7 +24,7 @@ from typing import Final
 from urllib.parse import quote
 
 from clussvc.linux.archives import KEPT
-from clussvc.linux.files import replace_file
+from clussvc.linux.files import read_record, replace_file
 from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import FILES_BYTES_MAX
@@ -42,7 +42,7 @@ _DIRECTORY: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 def write_files(resource: Resource, values: Values) -> None:
     """Write the declared files, and remove those that no longer are. Raises ClusterError(``write-failed``)."""
     record = node_run_directory(resource) / "config-files" / quote(resource.base_name, safe="")
-    before = _read_record(record)
+    before = read_record(record)
     written = dict(before)
     declared = {
         os.path.normpath(os.path.join(text_of(values, "CurrentDirectory") or "/", file.path)): (name, file)
@@ -65,13 +65,6 @@ def write_files(resource: Resource, values: Values) -> None:
             with contextlib.suppress(OSError):
                 record.parent.mkdir(mode=0o700, exist_ok=True)
                 replace_file(record, json.dumps(written).encode())
-
-
-def _read_record(record: Path) -> dict[str, str]:
-    try:
-        return dict(json.loads(record.read_text()))
-    except (OSError, ValueError, TypeError):
-        return {}
 
 
 def _digest(content: bytes) -> str:

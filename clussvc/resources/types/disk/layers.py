@@ -22,6 +22,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from clussvc.linux.process.procfs import describe_process
 from clussvc.linux.storage import holders, loop_devices, reserved_disks, volumes
 from clussvc.linux.storage.file_systems import (
     ENCRYPTED,
@@ -34,7 +35,6 @@ from clussvc.linux.storage.file_systems import (
     rescan_size,
     size_of,
 )
-from clussvc.linux.storage.mount_namespaces import describe_process
 from clussvc.linux.storage.mounts import mounts
 from clussvc.linux.storage.multipath import maps
 from clussvc.linux.storage.multipath.queueing import without_queueing

@@ -14,8 +14,10 @@ import contextlib
 import os
 import threading
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.files import sync_directory
 from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage import file_systems, mounts, unmounting, volumes
 from clussvc.linux.storage.file_systems import FileSystem
@@ -255,7 +257,7 @@ class PhysicalDisk(ResourceType):
         fault = self._find_fault()
         if fault is None and self._undo_record is not None:
             try:
-                file_systems.sync_mount_point(self._undo_record["point"])
+                sync_directory(Path(self._undo_record["point"]))
                 fault = layers.find_fault(self.resource, self._undo_record, self._size) or None
                 self._size = layers.follow_growth(self.resource, self._undo_record, self._size)
                 self._growth.follow(self._undo_record)

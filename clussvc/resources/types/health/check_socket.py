@@ -13,9 +13,11 @@ import json
 import os
 import socket
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
+
+from clussvc.linux.files import short_path
 
 ANSWER_WITHIN_S: Final = 0.5
 """How long a resource waits for its attempts before it replies that they are still running."""
@@ -25,16 +27,6 @@ MESSAGE_BYTES_MAX: Final = 16_384
 
 def _file_name(resource: str) -> str:
     return f"check-{hashlib.blake2b(resource.encode(), digest_size=8).hexdigest()}"
-
-
-@contextlib.contextmanager
-def _address(run: Path, resource: str) -> Iterator[str]:
-    """Provide a path that fits into a socket address, however long that of the run directory is."""
-    directory = os.open(run, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        yield f"/proc/self/fd/{directory}/{_file_name(resource)}"
-    finally:
-        os.close(directory)
 
 
 class CheckSocket:
@@ -47,7 +39,7 @@ class CheckSocket:
     def listen(self, answer: Callable[[str], str | None]) -> None:
         """Answer requests in a thread. Raises OSError."""
         self.remove()
-        with contextlib.ExitStack() as on_error, _address(self._run, self._resource) as address:
+        with contextlib.ExitStack() as on_error, short_path(self._run, _file_name(self._resource)) as address:
             listener = on_error.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
             os.fchmod(listener.fileno(), 0o600)
             listener.bind(address)
@@ -90,7 +82,7 @@ def check_now(run: Path, resources: Sequence[str], ticket: str) -> dict[str, Any
             connection = opened.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
             connection.settimeout(TIMEOUT_S)
             try:
-                with _address(run, resource) as address:
+                with short_path(run, _file_name(resource)) as address:
                     connection.connect(address)
                 connection.send(ticket.encode())
                 asked[resource] = connection

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.net import rtnetlink
-from clussvc.linux.storage.mount_namespaces import other_processes
+from clussvc.linux.process.procfs import other_processes
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.known_settings import command_line_problem

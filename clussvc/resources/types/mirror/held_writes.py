@@ -9,10 +9,8 @@ the disk is detached, which fails all further requests.
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import signal
-import struct
 import threading
 import time
 from collections.abc import Callable
@@ -21,7 +19,7 @@ from typing import Final
 
 from clussvc.linux.storage import holders, mounts
 from clussvc.linux.storage.drbd import Device
-from clussvc.linux.storage.unmounting import SHUTDOWN, WITHOUT_LOG
+from clussvc.linux.storage.unmounting import SHUTDOWN, WITHOUT_LOG, control_file_system
 from clussvc.model.errors import ClusterError
 from clussvc.resources.replicas.mirror import Disk
 from clussvc.resources.types.base import STILL_RUNNING
@@ -88,7 +86,8 @@ def _stop_users(device: Device) -> None:
     """Shut the file system down, and kill its users. A killed process does not return from its system call."""
     mounted = [each for each in mounts.mounts() if each.source.startswith("/") and each.shows(device.path)]
     if mounted:
-        thread = threading.Thread(target=_shut_down, args=(mounted[0].point,), name="shutdown", daemon=True)
+        request = (mounted[0].point, SHUTDOWN, WITHOUT_LOG)
+        thread = threading.Thread(target=control_file_system, args=request, name="shutdown", daemon=True)
         thread.start()
         thread.join(SHUTDOWN_S)
     identity = holders.FileSystemIdentity(
@@ -100,12 +99,3 @@ def _stop_users(device: Device) -> None:
         if pid not in (1, os.getpid()):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-
-
-def _shut_down(point: str) -> None:
-    with contextlib.suppress(OSError):
-        directory = os.open(point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            fcntl.ioctl(directory, SHUTDOWN, struct.pack("=I", WITHOUT_LOG))
-        finally:
-            os.close(directory)

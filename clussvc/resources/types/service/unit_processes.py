@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.linux.process.cgroups import ControlGroup, find_group
-from clussvc.linux.storage import holders, mount_namespaces, mounts
+from clussvc.linux.process.procfs import describe_process
+from clussvc.linux.storage import holders, mounts
 from clussvc.linux.syscalls import monotonic_ms
 
 KILL_AGAIN_MS: Final = 5
@@ -32,7 +33,7 @@ def kill_mount_users(point: str) -> list[str]:
     """Kill the processes that keep a mount busy, and describe them. The system's own mounts are left alone."""
     mount = mounts.mount_at(point) if point not in ("/", "/usr") else None
     pids = holders.mount_users(mount) if mount is not None else []
-    described = [mount_namespaces.describe_process(pid) for pid in pids if pid != 1]
+    described = [describe_process(pid) for pid in pids if pid != 1]
     for pid in set(pids) - {1}:
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.kill(pid, signal.SIGKILL)

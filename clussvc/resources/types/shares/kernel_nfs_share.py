@@ -23,8 +23,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.access_lists import Opening
 from clussvc.resources.sdk.paths import addresses, on_disk
+from clussvc.resources.sdk.server import current_values
 from clussvc.resources.sdk.server_checks import missing_directory
-from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
@@ -143,7 +144,7 @@ class KernelNFSShare(ResourceType):
 
     def online(self) -> None:
         """Export the directory, start the helper daemons and then the server, and wait until it replies."""
-        values, where = self._values(), addresses(self.resource)
+        values, where = current_values(self), addresses(self.resource)
         for kind, point in (("nfsd", CONTROL), ("rpc_pipefs", PIPES)):
             if mount_at(str(point)) is None:
                 self._run("mount", "-t", kind, "-o", "X-mount.mkdir", kind, str(point))
@@ -190,7 +191,7 @@ class KernelNFSShare(ResourceType):
         is_removed = bool(self._exported) and "fsid=0" not in self.resource.run(["exportfs", "-v"]).output
         if is_removed:
             self.resource.log_warning("another program has removed the export; it is added again")
-        self._export(self._directory(), self._values(), anew=is_removed)
+        self._export(self._directory(), current_values(self), anew=is_removed)
         return nfs_responds(addresses(self.resource)[0])
 
     @classmethod
@@ -224,9 +225,6 @@ class KernelNFSShare(ResourceType):
         if not directory.is_dir():
             raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct the path")
         return directory
-
-    def _values(self) -> dict[str, PropertyValue]:
-        return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
 
     def _run(self, *argv: str, host_name: str = "") -> None:
         done = self.resource.run(argv, host_name=host_name)

@@ -33,9 +33,9 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
 from clussvc.model.security.access_lists import Opening
 from clussvc.resources.sdk.paths import addresses, on_disk, private_run_directory
-from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS
+from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS, current_values
 from clussvc.resources.sdk.server_checks import missing_directory
-from clussvc.resources.type_info import ResourceTypeInfo, complete_private
+from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
@@ -236,7 +236,7 @@ class NFSShare(ResourceType):
 
     def resume_storage(self) -> None:
         """Refuse to thaw a server that might consider its clients dead."""
-        grace_ms = 1000 * int(str(self._values()["GracePeriod"]))
+        grace_ms = 1000 * int(str(current_values(self)["GracePeriod"]))
         lasted_ms = boottime_ms() - self._suspended_ms
         if grace_ms and lasted_ms > grace_ms // LEASE_PARTS:
             raise ClusterError(
@@ -320,16 +320,13 @@ class NFSShare(ResourceType):
             self.resource.clear_warning("keytab")
 
     def _properties(self) -> ServerProperties:
-        return parse(self._values())
-
-    def _values(self) -> dict[str, PropertyValue]:
-        return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
+        return parse(current_values(self))
 
     def _shares(self) -> dict[str, Path]:
         return {name: on_disk(self.resource, path) for name, path in self._properties().paths.items()}
 
     def _state(self) -> Path:
-        return on_disk(self.resource, str(self._values()["StateFolder"]))
+        return on_disk(self.resource, str(current_values(self)["StateFolder"]))
 
     def _available_shares(self) -> dict[str, Path]:
         """Return the shares whose directories exist.

@@ -30,6 +30,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_or_empty
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
@@ -281,6 +282,4 @@ def run_control_standalone(argv: Sequence[str]) -> None:
 
 
 def _last_line(log: Path) -> str:
-    with contextlib.suppress(OSError):
-        return (log.read_text(errors="replace").splitlines() or ["nothing"])[-1].strip()
-    return "nothing"
+    return read_or_empty(log).rpartition("\n")[2].strip() or "nothing"

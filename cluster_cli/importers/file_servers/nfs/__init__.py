@@ -13,8 +13,9 @@ from typing import Final
 from cluster_cli.importers.file_servers.findings import Untranslatable
 from cluster_cli.importers.file_servers.nfs import clients
 from cluster_cli.importers.file_servers.nfs.syntax import Export, network
-from cluster_cli.importers.file_servers.plan import Plan, PlannedResource, Properties
+from cluster_cli.importers.file_servers.plan import Plan, Properties
 from cluster_cli.importers.file_servers.sources import is_utf8
+from cluster_cli.importers.plans import PlannedResource
 
 NFS_SHARE: Final = "NFS Share"
 KEYTAB: Final = ".nfs/krb5.keytab"

@@ -12,9 +12,10 @@ from typing import Final
 from clussvc.model.resources.domains import FILE_SERVER
 from clussvc.model.resources.samba_settings import by_key, key_of, split
 from cluster_cli.importers.file_servers.findings import Untranslatable
-from cluster_cli.importers.file_servers.plan import Plan, PlannedResource, Properties
+from cluster_cli.importers.file_servers.plan import Plan, Properties
 from cluster_cli.importers.file_servers.samba import access, parameters, server, shares
 from cluster_cli.importers.file_servers.samba.syntax import Configuration, Section
+from cluster_cli.importers.plans import PlannedResource
 
 FILE_SHARE: Final = "File Share"
 _COSMETIC: Final = frozenset(map(key_of, ("workgroup", "server string", "log level", "socket options", "deadtime")))

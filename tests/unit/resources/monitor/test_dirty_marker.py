@@ -25,9 +25,7 @@ def test_only_monitors_that_did_not_stop_cleanly_are_dirty(tmp_path: Path) -> No
 
 def test_markers_from_before_a_reboot_are_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     mark_dirty(tmp_path, "own")
-    another = tmp_path / "boot_id"
-    another.write_text("another boot\n")
-    monkeypatch.setattr(dirty_marker, "_BOOT_ID", another)
+    monkeypatch.setattr(dirty_marker, "boot_id", lambda: "another boot")
 
     assert dirty_monitors(tmp_path) == ()
 

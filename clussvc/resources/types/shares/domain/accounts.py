@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import locked_directory, write_atomically
+from clussvc.linux.files import locked_directory, read_record, write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Finished, Resource
@@ -81,7 +81,7 @@ def check_change(values: Values, trial: Trial, state: Path | None) -> list[str]:
         return []
     if "security" not in map(str.casefold, trial.changed):
         return []
-    known = _remembered(state)
+    known = read_record(state / SIDS)
     new = [who for who in domain_accounts(values) if _key(who) not in known]
     found = {} if read_findings(tools).get("domain") else look_up(tools, new, trial.run)
     denied = smb_conf.access_of(values).denied
@@ -106,7 +106,7 @@ class DomainAccess:
         """Return the properties with SIDs in Security. Only a name that was never resolved is looked up."""
         names = domain_accounts(values)
         if names and self._tools.private.exists():
-            self._sids = {**_remembered(self._state), **self._sids}
+            self._sids = {**read_record(self._state / SIDS), **self._sids}
             if not read_findings(self._tools).get("domain"):
                 self._learn([who for who in names if _key(who) not in self._sids])
         self._warn(values)
@@ -138,7 +138,7 @@ class DomainAccess:
         self._sids |= new
         if resolved := {key: sid for key, sid in new.items() if sid}:
             with contextlib.suppress(ClusterError, OSError), locked_directory(self._state / "state", fcntl.LOCK_EX):
-                content = json.dumps({**_remembered(self._state), **resolved}, indent=2)
+                content = json.dumps({**read_record(self._state / SIDS), **resolved}, indent=2)
                 write_atomically(self._state / SIDS, content.encode(), mode=0o600)
 
     def _warn(self, values: Values) -> None:
@@ -164,9 +164,3 @@ def _no_such(who: str) -> str:
 
 def _key(who: str) -> str:
     return who.removeprefix("@").casefold()
-
-
-def _remembered(state: Path) -> dict[str, str]:
-    with contextlib.suppress(OSError, ValueError):
-        return dict(json.loads((state / SIDS).read_bytes()))
-    return {}

@@ -7,7 +7,6 @@ on every other node.
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import shlex
 import signal
@@ -19,6 +18,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_record, short_path
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.domains import PROPERTIES, settings_of
@@ -173,13 +173,13 @@ class Member:
         )
 
     def _winbindd_listens(self) -> bool:
-        with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
-            # The full path may be too long for a socket address.
-            directory = os.open(self.tools.private / "winbindd", os.O_PATH)
-            stack.callback(os.close, directory)
-            connection = stack.enter_context(socket.socket(socket.AF_UNIX))
+        with (
+            contextlib.suppress(OSError),
+            short_path(self.tools.private / "winbindd", "pipe") as path,
+            socket.socket(socket.AF_UNIX) as connection,
+        ):
             connection.setblocking(False)
-            connection.connect(f"/proc/self/fd/{directory}/pipe")
+            connection.connect(path)
             return True
         return False
 
@@ -201,9 +201,7 @@ def repair_namespaces(resource: Resource, tools: Tools, pids: Sequence[int]) -> 
 
 def read_findings(tools: Tools) -> dict[str, str]:
     """Return the supervisor's last finding on each subject that it has checked. An empty one means that all is well."""
-    with contextlib.suppress(OSError, ValueError):
-        return dict(json.loads((tools.private / supervisor.FINDINGS).read_bytes()))
-    return {}
+    return read_record(tools.private / supervisor.FINDINGS)
 
 
 def require_visible(tools: Tools, path: Path) -> None:

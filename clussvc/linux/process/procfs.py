@@ -1,0 +1,81 @@
+"""Readers of /proc (proc(5)). A process may exit at any moment, so each function states what it does then."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+
+def boot_id() -> str:
+    """Return an id that changes with every boot of the machine. Raises OSError."""
+    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+
+
+def all_processes() -> list[int]:
+    """Return the pids of all processes, in ascending order."""
+    return sorted(int(name) for name in os.listdir("/proc") if name.isdecimal())
+
+
+def other_processes() -> list[int]:
+    """Return the pids of all processes except this one."""
+    own = os.getpid()
+    return [pid for pid in all_processes() if pid != own]
+
+
+def stat_fields(task: int | str) -> list[bytes]:
+    """Return the ``stat`` fields of a process, or of a thread as ``PID/task/TID``, from the state on. Raises OSError.
+
+    The program name before them may contain anything, so they are counted from its closing parenthesis.
+    """
+    with open(f"/proc/{task}/stat", "rb", buffering=0) as stat:
+        return stat.read(4096).rpartition(b") ")[2].split()
+
+
+def environment_of(pid: int) -> list[bytes]:
+    """Return the initial environment of a process as ``NAME=value`` entries; none if it cannot be read."""
+    try:
+        with open(f"/proc/{pid}/environ", "rb", buffering=0) as environ:
+            return environ.read().split(b"\0")
+    except OSError:
+        return []
+
+
+def cgroup_of(process: int | str) -> str:
+    """Return a process's cgroup v2 path, such as ``/system.slice/clussvc.service``; empty if there is none."""
+    with contextlib.suppress(OSError):
+        for line in Path(f"/proc/{process}/cgroup").read_text().splitlines():
+            if line.startswith("0::"):
+                return line.removeprefix("0::")
+    return ""
+
+
+def open_files(pid: int) -> Iterator[str]:
+    """Yield what the descriptors of a process refer to, such as ``socket:[1234]``. Raises OSError."""
+    for descriptor in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            yield os.readlink(f"/proc/{pid}/fd/{descriptor}")
+
+
+def describe_process(pid: int) -> str:
+    """Return the name and pid of a process for messages."""
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/comm", encoding="utf-8", errors="replace") as file:
+        return f"{file.read().strip()} (process {pid})"
+    return f"process {pid}"
+
+
+def entries(directory: str) -> list[str]:
+    """Return the paths in a directory; none if it has disappeared."""
+    try:
+        return [f"{directory}/{name}" for name in os.listdir(directory)]
+    except OSError:
+        return []
+
+
+def link_target(link: str) -> str:
+    """Return the target of a link; empty if it has disappeared."""
+    try:
+        return os.readlink(link)
+    except OSError:
+        return ""

@@ -1,0 +1,21 @@
+"""Lists of names as parts of sentences."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+
+def joined(items: Iterable[object], conjunction: str = "and") -> str:
+    """Join items for a sentence: ``A, B and C``."""
+    *first, last = [*map(str, items)] or [""]
+    return f"{', '.join(first)} {conjunction} {last}" if first else last
+
+
+def abbreviated(names: Sequence[str], limit: int, total: int = 0) -> str:
+    """Join the first names for a sentence, and count the rest: ``A, B and 3 more``.
+
+    ``total`` is their number if some have already been left out.
+    """
+    shown = names[:limit]
+    omitted = (total or len(names)) - len(shown)
+    return ", ".join(shown) + (f" and {omitted} more" if omitted > 0 else "")
