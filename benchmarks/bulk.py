@@ -35,8 +35,8 @@ from benchmarks.support.usage import file_sizes, thread_times, usage_of
 from clussvc.admin.client import ClusterClient, connect
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.model.settings import PROFILES
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, Node
+from tests.lab.cluster import Cluster
 
 RESULTS: Final = Path(__file__).with_name("results")
 SCRIPT: Final = Path(__file__).with_name("support") / "dummy.py"

@@ -21,11 +21,11 @@ from clussvc.admin.roles import Caller, Role
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.model.records import HistoryEntry, Record
 from cluster_cli.console.api import GROUPS_SHOWN
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, Node
 from tests.cli.fake_access import FakeAccess
 from tests.cli.fake_console import fake_console, local_browser
 from tests.lab.browser import browser_of, console_page, wait_until_loaded
+from tests.lab.cluster import Cluster
 
 IDLE_S = 15
 CHANGES = 20

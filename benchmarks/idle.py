@@ -22,8 +22,8 @@ from typing import Any
 from benchmarks.bulk import RESULTS, SETTLE_S, Bulk
 from benchmarks.support.usage import Usage, usage_of
 from clussvc.model.settings import PROFILES
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab
+from tests.lab.cluster import Cluster
 from tests.releases.released import released
 
 

@@ -17,8 +17,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, PREFIX, REPOSITORY, Lab
+from tests.lab.cluster import Cluster
 
 ADDRESS = f"{NETWORK}.210"
 INIT = f"""#!/busybox sh

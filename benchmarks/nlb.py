@@ -38,8 +38,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.support.machine import machine
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
+from tests.lab.cluster import Cluster
 from tests.lab.nlb_farm import VIP, Farm, open_farm
 
 RESULTS: Final = Path(__file__).with_name("results")

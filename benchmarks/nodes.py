@@ -30,9 +30,10 @@ from typing import Any, Final
 from benchmarks.bulk import RESULTS, SCRIPT
 from benchmarks.support.usage import usage_of
 from clussvc.model.settings import PROFILES
-from cluster_cli.lab.cluster import TOKEN, Cluster
+from cluster_cli.lab.cluster import TOKEN
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests import preloaded
+from tests.lab.cluster import Cluster
 from tests.simulation.large import LargeWorld
 
 TIMEOUT_S: Final = 600.0

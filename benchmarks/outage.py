@@ -33,9 +33,10 @@ from typing import Any, Final
 
 from clussvc.membership.adaptive.policy import STEPS_MS
 from clussvc.model.settings import AUTO, PROFILES
-from cluster_cli.lab.cluster import GROUP, WEB_SERVER, Cluster
+from cluster_cli.lab.cluster import GROUP, WEB_SERVER
 from cluster_cli.lab.lab import Lab, Probe, eventually
 from cluster_cli.lab.probe import longest_gap
+from tests.lab.cluster import Cluster
 
 RESULTS: Final = Path(__file__).with_name("results")
 RATE_HZ: Final = 200

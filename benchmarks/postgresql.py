@@ -31,8 +31,8 @@ from typing import Any, Final
 from benchmarks.peers.contender import NETMASK_BITS
 from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.support.machine import machine
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import VIP, Lab, Node, eventually
+from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS, CommitClient, PgbenchLoad, allow_client, run_query
 
 RESULTS: Final = Path(__file__).with_name("results")

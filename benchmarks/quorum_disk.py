@@ -30,8 +30,9 @@ from benchmarks.outage import SETTLED_ANSWERS, one_round
 from benchmarks.support.machine import machine
 from benchmarks.updates import measure as measure_updates
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, PREVIOUS_BOOT_WRITE_MS
-from cluster_cli.lab.cluster import GROUP, Cluster
+from cluster_cli.lab.cluster import GROUP
 from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment
+from tests.lab.cluster import Cluster
 from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 RESULTS: Final = Path(__file__).with_name("results")

@@ -16,8 +16,8 @@ import time
 from pathlib import Path
 
 from benchmarks import bulk
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
+from tests.lab.cluster import Cluster
 
 SCRIPT = """
 import pathlib, time

@@ -28,8 +28,8 @@ from benchmarks.peers.contender import Contender
 from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.support.machine import machine
 from clussvc.admin.client import connect
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment, eventually
+from tests.lab.cluster import Cluster
 from tests.releases.released import released
 
 RESULTS: Final = Path(__file__).with_name("results")

@@ -28,8 +28,8 @@ from typing import Any, Final
 from benchmarks.support.machine import machine
 from clussvc import __version__
 from clussvc.admin.client import connect
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment, eventually
+from tests.lab.cluster import Cluster
 
 RESULTS: Final = Path(__file__).with_name("results")
 GROUP: Final = "Cluster Group"

@@ -17,9 +17,9 @@ from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.peers.patroni import Patroni
 from clussvc.membership.adaptive.policy import STEPS_MS
 from clussvc.model.settings import AUTO, AUTO_START_MS, auto_timing
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, Node, WaitTimeout, eventually
 from tests.lab import replicated_database
+from tests.lab.cluster import Cluster
 from tests.lab.replicated_database import MOUNT_POINT, Database
 from tests.releases.released import RELEASES, released
 

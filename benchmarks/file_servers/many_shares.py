@@ -19,8 +19,8 @@ from typing import Final
 
 from benchmarks.file_servers import waiting_client
 from benchmarks.support.usage import usage_of
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Lab, Node, environment
+from tests.lab.cluster import Cluster
 
 TARGET: Final = 2.0
 ADDRESSES: Final = {"ONE": f"{NETWORK}.210", "MANY": f"{NETWORK}.211"}

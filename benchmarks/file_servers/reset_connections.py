@@ -20,8 +20,8 @@ from benchmarks.bulk import RESULTS
 from benchmarks.support.machine import machine
 from benchmarks.support.usage import usage_of
 from clussvc.model.settings import PROFILES
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, VIP, Holder, Lab
+from tests.lab.cluster import Cluster
 from tests.lab.idle_clients import IdleClients, create_group, online_s, wait_known
 
 TARGET_S: Final = 1.0

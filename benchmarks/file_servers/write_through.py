@@ -15,8 +15,8 @@ import time
 from pathlib import Path
 from typing import Final
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Lab, environment
+from tests.lab.cluster import Cluster
 
 ADDRESS: Final = f"{NETWORK}.210"
 DISK: Final = "/srv/FILES"

@@ -22,9 +22,9 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.peers.contender import NETMASK_BITS, address_owner, processes_named
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import VIP, Lab, Node, eventually
 from cluster_cli.lab.probe import longest_gap
+from tests.lab.cluster import Cluster
 
 INTERVAL_S: Final = 1
 FALL: Final = 2

@@ -9,8 +9,8 @@ from clussvc import __version__
 from clussvc.membership.adaptive.policy import STEPS_MS
 from clussvc.model.settings import AUTO
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import VIP, Lab, Node, environment
+from tests.lab.cluster import Cluster
 from tests.lab.iscsi_target import IscsiTarget
 from tests.lab.witness_daemon import WitnessDaemon
 

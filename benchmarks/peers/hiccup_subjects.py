@@ -15,10 +15,11 @@ from benchmarks.peers.contender import NETMASK_BITS
 from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.peers.patroni import TUNED, Patroni
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
-from cluster_cli.lab.cluster import GROUP, Cluster
+from cluster_cli.lab.cluster import GROUP
 from cluster_cli.lab.hiccups import stalled_network
 from cluster_cli.lab.lab import VIP, Lab, Node, eventually
 from tests.lab import replicated_database
+from tests.lab.cluster import Cluster
 from tests.lab.iscsi_target import IscsiTarget
 from tests.lab.session_client import POSTGRESQL_PORT, SERVER, SessionClient
 

@@ -17,11 +17,12 @@ import time
 from pathlib import Path
 from typing import Final
 
-from cluster_cli.lab.cluster import GROUP, WEB_SERVER, Cluster
+from cluster_cli.lab.cluster import GROUP, WEB_SERVER
 from cluster_cli.lab.lab import Holder, eventually
 from cluster_cli.lab.probe import longest_gap
 from cluster_cli.lab.routed import RoutedLab
 from tests.lab.bgp_router import BgpRouter
+from tests.lab.cluster import Cluster
 
 ROUTED: Final = "192.0.2.50"
 ON_SEGMENT: Final = "10.77.1.200"

@@ -1,4 +1,4 @@
-"""Control groups (cgroups) in the lab: which processes are frozen, and cleanup after dead resource monitors.
+"""Control groups (cgroups) in the lab: cleanup after dead resource monitors.
 
 Normally the next monitor removes their groups, but a test may never start another one.
 """
@@ -6,30 +6,10 @@ Normally the next monitor removes their groups, but a test may never start anoth
 from __future__ import annotations
 
 import contextlib
-import signal
 from pathlib import Path
 
-from clussvc.linux.process.cgroups import ControlGroup, is_frozen_process
+from clussvc.linux.process.cgroups import ControlGroup
 from clussvc.linux.process.limits import V1_PREFIX_FILE, remove_v1_groups
-from clussvc.linux.process.procfs import stat_fields
-
-PF_EXITING = 0x4
-SIGKILL_PENDING = 1 << signal.SIGKILL - 1
-
-
-def can_act(pid: int) -> bool:
-    """Return whether a process exists and is neither frozen nor dying.
-
-    A frozen process that is killed leaves the freezer in order to exit, without running any of its own code.
-    """
-    if is_frozen_process(pid) is not False:
-        return False
-    try:
-        fields = stat_fields(pid)
-    except OSError:
-        return False
-    flags, pending = int(fields[6]), int(fields[28])
-    return not (flags & PF_EXITING or pending & SIGKILL_PENDING)
 
 
 def remove_groups(directory: Path) -> None:

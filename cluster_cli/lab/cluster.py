@@ -11,7 +11,6 @@ import itertools
 import json
 import re
 import subprocess
-import sys
 from collections.abc import Callable, Sequence
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
@@ -21,8 +20,7 @@ from typing import Any, Final
 
 from clussvc.model.states import NodePhase
 from cluster_cli.cluster_exe.execution import execute
-from cluster_cli.lab.cgroups import can_act
-from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node, WaitTimeout, eventually
+from cluster_cli.lab.lab import REPOSITORY, Lab, Node, WaitTimeout, eventually
 
 NAME: Final = "DEMO"
 TOKEN: Final = re.compile(r"clj1-\S+")
@@ -84,19 +82,10 @@ class Cluster:
             return GroupState(node=group["node"], state=group["state"])
         return None
 
-    def resource_states(self, on: Node) -> dict[str, str]:
-        """Return the state of each resource as seen from ``on``."""
-        return {resource["name"]: resource["state"] for resource in self.query("res", on=on) or ()}
-
     def is_active_member(self, node: Node) -> bool:
         """Return whether the node reports that it is a member and has quorum."""
         status = self.query("cluster", on=node)
         return bool(status and status["holds_quorum"] and status["phase"] == NodePhase.MEMBER.value)
-
-    def coordinator(self, on: Node) -> str | None:
-        """Return the name of the coordinator as seen from ``on``."""
-        status = self.query("cluster", on=on)
-        return status["coordinator"] if status else None
 
     def wait_nodes(self, expected: dict[str, str], *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
         """Wait until ``on`` reports these node states."""
@@ -108,20 +97,6 @@ class Cluster:
             # A service that has just started still reports the state from before it stopped.
             self._wait(partial(self.is_active_member, node), True, f"active membership of {node.name} is", timeout_s)
             self.wait_nodes({one.name: "Up" for one in self.lab.nodes}, on=node, timeout_s=timeout_s)
-
-    def wait_caught_up(self, *nodes: Node) -> None:
-        """Wait until each of these nodes (default: all) has applied every log entry that one of them has applied now.
-
-        A command returns once its own node has applied the change. Other nodes may still answer from the state before.
-        """
-
-        def applied(node: Node) -> int:
-            return int(self.query("cluster", on=node)["index"])
-
-        nodes = nodes or tuple(self.lab.nodes)
-        newest = max(map(applied, nodes))
-        names = ", ".join(node.name for node in nodes)
-        self._wait(lambda: min(newest, *map(applied, nodes)), newest, f"{names} have applied entry", STEP_TIMEOUT_S)
 
     def wait_group(self, node: str, state: str = "Online", *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
         """Wait until ``on`` reports the web group on ``node`` in this state."""
@@ -155,48 +130,6 @@ class Cluster:
                 f"timed out after {timeout_s:g} s waiting until {what} {expected}; last seen: {seen[0]}\n{logs}"
             ) from None
 
-    def repair(self) -> None:
-        """Undo all faults, and wait until all nodes are up."""
-        for node in self.lab.nodes:
-            if not node.up:
-                node.boot()
-            node.heal()
-            node.thaw()
-            if node.service() is None:
-                node.start_service()
-        self.wait_all_up()
-
-    def reset(self) -> None:
-        """Undo all faults, move the web group back to NODE1 and clear its failure counts."""
-        first, *_ = self.lab.nodes
-        self.repair()
-        # An automatic failback may be in progress, and a second move is refused until it has finished.
-        preferred = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
-
-        def move_error() -> str:
-            result = run_cli(first.socket, preferred)
-            return f"exit code {result.returncode}: {result.stderr}" if result.returncode else ""
-
-        self._wait(move_error, "", "the error of the move back is", STEP_TIMEOUT_S)
-        self.command("group", GROUP, "/clearfailures")
-        for node in self.lab.nodes:
-            self.wait_group(first.name, on=node)
-
-    def delete_group(self, group: str) -> None:
-        """Delete an empty group. The instances of a parallel group disappear shortly after its last resource."""
-        eventually(lambda: not self.query("group", group, on=self.lab[1])[0]["instances"], f"{group} has no instances")
-        self.command("group", group, "/delete")
-
-    def fail_back(self, group: str, preferred: Node) -> None:
-        """Make a powered-off machine the preferred owner of a group, boot it, and wait for the failback."""
-        via = next(node for node in self.lab.nodes if node.up)
-        self.command("group", group, f"/setowners:{preferred.name}", on=via)
-        self.command("group", group, "/prop", "AutoFailbackType=1", "FailbackDelay=0", on=via)
-        preferred.boot()
-        preferred.start_service()
-        expected = GroupState(node=preferred.name, state="Online")
-        self._wait(lambda: self.group(group, on=via), expected, f"group {group} is", STEP_TIMEOUT_S)
-
     # --- the demo application -----------------------------------------------------------------------------------------
 
     def check_worker(self) -> None:
@@ -207,32 +140,6 @@ class Cluster:
         lines = [line.split() for line in self.worker_file.read_text().splitlines()][self._worker_lines_skipped :]
         wrong = [pair for pair in itertools.pairwise(lines) if int(pair[1][1]) != int(pair[0][1]) + 1]
         assert lines and not wrong, f"two instances of the application ran at the same time: {wrong[:5]}"
-
-    def skip_worker_history(self) -> None:
-        """Exclude the numbers written so far from ``check_worker``, and wait until the application writes another.
-
-        When a frozen machine resumes, its resources run briefly until the deadman timer fires, and the application
-        writes a number in that interval. No cluster can prevent this without fencing.
-        """
-        self._worker_lines_skipped = self._worker_lines()
-        eventually(lambda: self._worker_lines() > self._worker_lines_skipped, "the application writes another number")
-
-    def _worker_lines(self) -> int:
-        return len(self.worker_file.read_text().splitlines())
-
-    def group_footprint(self, node: Node) -> list[str]:
-        """Return the address and the processes of the web group that are active on a machine.
-
-        Suspended processes cannot act, so they are left out.
-        """
-        found = [f"address {VIP}"] if VIP in node.addresses() else []
-        programs = {str(WEB_SERVER), str(WORKER)}
-        pids = (one.pid for one in node.processes() if programs & set(one.argv))
-        return found + [f"process {pid}" for pid in pids if can_act(pid)]
-
-    def process(self, node: Node, program: Path) -> int | None:
-        """Return the id of the process that runs ``program`` on a machine."""
-        return next((one.pid for one in node.processes() if str(program) in one.argv), None)
 
     # --- forming the cluster ------------------------------------------------------------------------------------------
 
@@ -279,26 +186,6 @@ class Cluster:
     def _voters(self, on: Node) -> list[str]:
         quorum = self.query("/quorum", on=on)
         return list(quorum["voters"]) if quorum else []
-
-    def create_web_group(self, *, failback: bool) -> None:
-        """Create the web group (an IP address, a web server and an application) and bring it online."""
-        names = ",".join(node.name for node in self.lab.nodes)
-        ip, server, worker = WEB_RESOURCES
-        for words in (
-            ("group", GROUP, "/create"),
-            ("group", GROUP, f"/setowners:{names}"),
-            ("group", GROUP, "/prop", f"AutoFailbackType={int(failback)}", *(["FailbackDelay=0"] if failback else [])),
-            ("res", ip, "/create", f"/group:{GROUP}", "/type:IP Address"),
-            ("res", ip, "/priv", f"Address={VIP}", "SubnetMask=255.255.255.0"),
-            ("res", server, "/create", f"/group:{GROUP}", "/type:Generic Script"),
-            ("res", server, "/priv", f"ScriptFilepath={WEB_SERVER}", "Port=80:dword"),
-            ("res", server, f"/adddep:{ip}"),
-            ("res", worker, "/create", f"/group:{GROUP}", "/type:Generic Application"),
-            ("res", worker, "/priv", f"CommandLine={sys.executable} {WORKER} {self.worker_file}"),
-            ("res", worker, f"/adddep:{server}"),
-            ("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60"),
-        ):
-            self.command(*words)
 
 
 def run_cli(socket: Path, words: Sequence[str], *, as_data: bool = False) -> subprocess.CompletedProcess[str]:

@@ -18,10 +18,10 @@ import pytest
 import yaml
 
 from clussvc.admin.client import connect
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, missing_programs
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import Cluster
 from tests.tiers.recording import lab_directories
 
 

@@ -6,8 +6,8 @@ import contextlib
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, Node, WaitTimeout, eventually
+from tests.lab.cluster import Cluster
 
 CATCH_UP_TIMEOUT_S = 10.0
 """A node that lags for longer has a fault that the test has injected, and is read as it is."""

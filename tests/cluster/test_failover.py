@@ -8,9 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster
+from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES
 from cluster_cli.lab.lab import Probe, eventually
 from cluster_cli.lab.probe import longest_gap
+from tests.lab.cluster import Cluster
 
 ALL_ONLINE = dict.fromkeys(WEB_RESOURCES, "Online")
 

@@ -11,9 +11,10 @@ import pytest
 
 from clussvc.model.settings import parse_profile
 from cluster_cli.lab import hiccups
-from cluster_cli.lab.cluster import Cluster, GroupState
+from cluster_cli.lab.cluster import GroupState
 from cluster_cli.lab.lab import NETWORK, Node, eventually
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import Cluster
 from tests.lab.session_client import SERVER, SessionClient
 
 GROUP = "SESSIONS"

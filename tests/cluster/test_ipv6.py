@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import connect
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import OTHER_NETWORK_6, Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.nlb.test_multicast import MANY, heartbeat_increase
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import Cluster
 
 HEART, PUBLIC = "Heart", "Public"
 SIX, FOUR = 1, 0

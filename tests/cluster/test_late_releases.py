@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.process.cgroups import is_frozen_process
-from cluster_cli.lab.cluster import VIP, WORKER, Cluster
+from cluster_cli.lab.cluster import VIP, WORKER
 from cluster_cli.lab.lab import eventually
 from tests.adapters.resources.suspending import Counter, needs_freezer
 from tests.cluster.test_suspension_faults import GROUP, WRITER, Scene
 from tests.cluster.test_suspension_faults import scene as scene
+from tests.lab.cluster import Cluster
 
 pytestmark = needs_freezer
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 FARM: Final = "FARM"
 SECONDS: Final = "98765"

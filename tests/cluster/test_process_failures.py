@@ -11,9 +11,10 @@ from typing import Any
 
 import pytest
 
-from cluster_cli.lab.cluster import GROUP, WEB_SERVER, WORKER, Cluster
+from cluster_cli.lab.cluster import GROUP, WEB_SERVER, WORKER
 from cluster_cli.lab.lab import VIP, Node, eventually
 from tests.cluster.timing import LONG_LEASE, restore_timing
+from tests.lab.cluster import Cluster
 
 
 @pytest.mark.parametrize("program", [WEB_SERVER, WORKER])

@@ -16,11 +16,12 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.process.cgroups import NO_FREEZER
-from cluster_cli.lab.cluster import Cluster, GroupState
+from cluster_cli.lab.cluster import GroupState
 from cluster_cli.lab.lab import Node, children_of, eventually
 from tests.adapters.fencing import test_watchdog
 from tests.adapters.resources.suspending import needs_freezer
 from tests.adapters.resources.types.disk.machine import needs_loops
+from tests.lab.cluster import Cluster
 
 pytestmark = [needs_freezer, needs_loops]
 GROUP, WRITER = "PATIENT", "PATIENT Writer"

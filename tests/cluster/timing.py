@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import subprocess
 
-from cluster_cli.lab.cluster import Cluster, run_cli
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 LONG_LEASE = "3000ms"
 """The profile of every test cluster whose subject is not timing. A busy host does not make it lose a lease."""

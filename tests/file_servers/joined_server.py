@@ -8,8 +8,8 @@ import shlex
 import subprocess
 from typing import Any
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Node, eventually
+from tests.lab.cluster import Cluster
 from tests.lab.domain_controller import AD, PASSWORD, Domain
 
 WAIT_S = 150.0

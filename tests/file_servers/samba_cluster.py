@@ -7,8 +7,9 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from cluster_cli.lab.cluster import Cluster, CommandFailed
+from cluster_cli.lab.cluster import CommandFailed
 from cluster_cli.lab.lab import NETWORK, Lab, environment
+from tests.lab.cluster import Cluster
 
 ADDRESS = f"{NETWORK}.210"
 DISK = "/srv/FILES"

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
 from tests.file_servers.joined_server import WAIT_S, JoinedServer
+from tests.lab.cluster import Cluster
 from tests.lab.domain_controller import BRANCH, PASSWORD, USERS, DomainController
 
 OUTAGE = "new logins of domain users may fail"

@@ -2,10 +2,10 @@
 
 import sys
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import REPOSITORY
 from tests.file_servers.joined_server import JoinedServer
 from tests.file_servers.nfs_site import real
+from tests.lab.cluster import Cluster
 
 
 @real

@@ -5,9 +5,9 @@ import shutil
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import eventually
 from cluster_cli.lab.routed import RoutedLab
+from tests.lab.cluster import Cluster
 from tests.lab.idle_clients import SERVER, IdleClients, create_group, wait_known
 from tests.lab.metrics import metric
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import VIP, Lab, environment, eventually
+from tests.lab.cluster import Cluster
 from tests.lab.idle_clients import wait_known
 from tests.lab.metrics import METRICS_PORT
 

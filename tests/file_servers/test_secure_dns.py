@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster, run_cli
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import NETWORK, Lab, eventually
+from tests.lab.cluster import Cluster
 from tests.lab.dns_server import NameServer
 from tests.lab.domain_controller import AD, REVERSE_ZONE, DomainController
 

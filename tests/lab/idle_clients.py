@@ -12,9 +12,9 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Holder, Node, eventually
 from tests.lab import idle_server
+from tests.lab.cluster import Cluster
 from tests.lab.metrics import METRICS_PORT, metric
 
 SERVER = "WEB Server"

@@ -13,9 +13,9 @@ from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any, Final
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import CLIENT_ADDRESS, NETWORK, Holder, Node, WaitTimeout, environment, eventually
 from cluster_cli.nlb_main import execute
+from tests.lab.cluster import Cluster
 
 VIP: Final = f"{NETWORK}.210"
 FARM: Final = "FARM"

@@ -9,8 +9,8 @@ import time
 from dataclasses import dataclass
 from typing import Final
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, WaitTimeout, eventually, signal_all
+from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS, RULE, TABLE, CommitClient, as_postgres, run_query
 
 GROUP: Final = "SQL"

@@ -13,9 +13,9 @@ import tempfile
 from pathlib import Path
 from typing import Any, Final
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, eventually
 from tests.lab import browser
+from tests.lab.cluster import Cluster
 from tests.lab.replicated_database import Database
 
 SCREENS: Final = {

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab
 from tests.cluster.conftest import short_directory
+from tests.lab.cluster import Cluster
 
 
 def needs_agent(name, provider="heartbeat"):

@@ -24,11 +24,12 @@ The flow hash, which selects a client's bucket, is also defined here in readable
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from ipaddress import IPv4Address, IPv6Address
 
 from clussvc.nlb.bucket_map import NOBODY
-from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule, Protocol, find_rule
+from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule, Protocol
 from clussvc.nlb.mac import Address
 from clussvc.nlb.packets.filter_table import (
     DEFAULT_RULE,
@@ -526,3 +527,15 @@ def _note_related(flows: Flows, packet: _Packet, accepted: bool, now_ms: int) ->
             flows.states[tunnel] = (FlowState.OPEN, now_ms)
         else:
             flows.states.pop(tunnel, None)
+
+
+def find_rule(rules: Sequence[PortRule], vip: Address, port: int, protocol: Protocol) -> int | None:
+    """Return the index of the rule that matches a packet, or None if it belongs to the default host.
+
+    A rule for the packet's address takes precedence over a rule for all addresses. ``protocol`` is TCP or UDP.
+    """
+    for wanted in (vip, None):
+        for at, rule in enumerate(rules):
+            if rule.vip == wanted and rule.covers_port(port) and rule.protocol.intersects(protocol):
+                return at
+    return None

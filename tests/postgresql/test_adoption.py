@@ -8,8 +8,8 @@ import shutil
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Lab
+from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS
 from tests.postgresql.interruptions import run, run_with_crashes, shell
 from tests.waiting import wait_until

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, REPOSITORY, Lab
+from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS, run_query
 from tests.postgresql.interruptions import shell
 from tests.waiting import wait_until

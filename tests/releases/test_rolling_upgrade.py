@@ -11,10 +11,11 @@ import pytest
 
 from clussvc.admin.client import connect
 from clussvc.model.levels import LEVEL_MAX
-from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster
+from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES
 from cluster_cli.lab.lab import Lab, Node, eventually
 from cluster_cli.lab.probe import longest_gap
 from tests.cluster.consistent import ConsistentCluster
+from tests.lab.cluster import Cluster
 from tests.releases.released import LONG_PROFILE, RELEASES, Release, released
 
 GAP_S_MAX = 5.0

@@ -2,9 +2,10 @@
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster, CommandFailed
+from cluster_cli.lab.cluster import CommandFailed
 from cluster_cli.lab.lab import CLIENT_ADDRESS, eventually
 from cluster_cli.lab.routed import RoutedLab
+from tests.lab.cluster import Cluster
 from tests.lab.dns_server import KEY, NameServer
 
 pytestmark = pytest.mark.skipif(NameServer.missing(), reason="needs the packages bind9 and bind9-dnsutils")

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import eventually, signal_all
 from cluster_cli.lab.routed import RoutedLab
+from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.replicated_database import GROUP, MOUNT_POINT, Database
 

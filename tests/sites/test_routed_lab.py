@@ -5,11 +5,11 @@ import sys
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import CLIENT_ADDRESS, LabError, eventually
 from cluster_cli.lab.routed import RoutedLab, gateway, ipv6_of
 from tests.cluster.conftest import short_directory
 from tests.guides.runner import LAB
+from tests.lab.cluster import Cluster
 
 KNOCK = """
 import socket, sys, time

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
 from tests.cluster.quorum.test_fencing import AGENT, PowerStrip
+from tests.lab.cluster import Cluster
 
 
 @pytest.fixture(scope="module")

@@ -8,9 +8,10 @@ from contextlib import closing
 
 import pytest
 
-from cluster_cli.lab.cluster import GROUP, WORKER, Cluster
+from cluster_cli.lab.cluster import GROUP, WORKER
 from cluster_cli.lab.lab import eventually
 from cluster_cli.lab.routed import RoutedLab
+from tests.lab.cluster import Cluster
 from tests.lab.witness_daemon import WitnessDaemon
 
 NORTH, SOUTH = 1, 2

@@ -19,8 +19,9 @@ from typing import Any, Final
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import PROFILES
-from cluster_cli.lab.cluster import STEP_TIMEOUT_S, Cluster, CommandFailed
+from cluster_cli.lab.cluster import STEP_TIMEOUT_S, CommandFailed
 from cluster_cli.lab.lab import Lab, Node, eventually
+from tests.lab.cluster import Cluster
 from tests.torture import recorder, truth
 from tests.torture.appends import check_appends
 from tests.torture.availability import Availability, changed_since, recorded_within

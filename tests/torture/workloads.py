@@ -21,8 +21,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Node
+from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS, PROTOCOL, run_query
 from tests.lab.replicated_database import GROUP, MOUNT_POINT, Database
 from tests.torture import counter

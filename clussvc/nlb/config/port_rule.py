@@ -259,18 +259,6 @@ def validate_rules(rules: Sequence[PortRule], vips: Sequence[Address] | None = N
     return tuple(problems)
 
 
-def find_rule(rules: Sequence[PortRule], vip: Address, port: int, protocol: Protocol) -> int | None:
-    """Return the index of the rule that matches a packet, or None if it belongs to the default host.
-
-    A rule for the packet's address takes precedence over a rule for all addresses. ``protocol`` is TCP or UDP.
-    """
-    for wanted in (vip, None):
-        for at, rule in enumerate(rules):
-            if rule.vip == wanted and rule.covers_port(port) and rule.protocol.intersects(protocol):
-                return at
-    return None
-
-
 # --- rule scopes ------------------------------------------------------------------------------------------------------
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from cluster_cli.lab.cluster import GROUP, Cluster
+from cluster_cli.lab.cluster import GROUP
+from tests.lab.cluster import Cluster
 
 NOTHING_CHANGED = 3
 

@@ -9,8 +9,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster_cli.lab.cluster import GROUP, Cluster
+from cluster_cli.lab.cluster import GROUP
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 PORT = 9345
 HTTP_GET = """

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
-from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster, GroupState
+from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, GroupState
 from cluster_cli.lab.lab import eventually
+from tests.lab.cluster import Cluster
 
 
 def test_the_state_is_final_when_the_wait_returns(cluster: Cluster) -> None:

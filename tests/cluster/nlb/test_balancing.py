@@ -19,10 +19,10 @@ import pytest
 
 from clussvc.model.service_log.lines import stamp
 from cluster_cli import nlb_main
-from cluster_cli.lab.cgroups import can_act
 from cluster_cli.lab.lab import NETWORK, Lab, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import can_act
 from tests.lab.metrics import METRICS_PORT, metric
 from tests.lab.nlb_farm import FARM, HOST_PROCESS, VIP, Farm, open_farm
 

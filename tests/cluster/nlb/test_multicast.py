@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from clussvc.admin.client import connect
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 MANY = 30
 

@@ -15,9 +15,10 @@ from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, encode_sn
 from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.consensus.state_machine import ReplicatedState
 from clussvc.setup.node_config import read_node_config
-from cluster_cli.lab.cluster import TOKEN, Cluster
+from cluster_cli.lab.cluster import TOKEN
 from cluster_cli.lab.lab import Node
 from cluster_cli.lab.probe import longest_gap
+from tests.lab.cluster import Cluster
 
 GAP_S_MAX = 5.0
 """A longer gap counts as an interruption of service, however busy the host is."""

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import Cluster
 
 
 @pytest.fixture(scope="module")

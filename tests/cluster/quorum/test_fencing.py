@@ -17,8 +17,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import GROUP, Cluster, GroupState
+from cluster_cli.lab.cluster import GROUP, GroupState
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 AGENT = r"""#!/bin/sh
 # Test fence agent. plug is the power strip's directory, and ip is the machine's name.

@@ -7,11 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.conftest import three_nodes
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE, change_quorum
+from tests.lab.cluster import Cluster
 
 
 @pytest.fixture(scope="module")

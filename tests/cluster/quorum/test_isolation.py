@@ -10,8 +10,9 @@ from contextlib import contextmanager
 import pytest
 
 from clussvc.admin.client import connect
-from cluster_cli.lab.cluster import GROUP, WORKER, Cluster
+from cluster_cli.lab.cluster import GROUP, WORKER
 from cluster_cli.lab.lab import VIP, Node, eventually
+from tests.lab.cluster import Cluster
 
 PORT = 3343
 needs_nft = pytest.mark.skipif(

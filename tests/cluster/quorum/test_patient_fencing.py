@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import eventually
+from tests.lab.cluster import Cluster
 
 AGENT = r"""#!/bin/sh
 # Test fence agent that switches nothing. It records each power action with its plug and the node that ran it.

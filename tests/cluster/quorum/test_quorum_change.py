@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, decode_superblock
-from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.conftest import three_nodes
 from tests.cluster.timing import change_quorum
+from tests.lab.cluster import Cluster
 from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 

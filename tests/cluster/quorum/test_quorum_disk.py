@@ -23,10 +23,11 @@ from clussvc.quorum.disk.layout import (
     decode_slots,
     decode_superblock,
 )
-from cluster_cli.lab.cluster import TOKEN, WORKER, Cluster
+from cluster_cli.lab.cluster import TOKEN, WORKER
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import Cluster
 from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 FILE = "file"

@@ -14,10 +14,11 @@ import pytest
 
 from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
-from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE, change_quorum
+from tests.lab.cluster import Cluster
 
 
 @pytest.fixture(scope="module")

@@ -13,10 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import Cluster
 
 
 @pytest.fixture(scope="module")

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from cluster_cli.lab.cluster import GROUP, Cluster
+from cluster_cli.lab.cluster import GROUP
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 
 def test_files_follow_a_resource(cluster: Cluster) -> None:

@@ -8,8 +8,8 @@ import time
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import CLIENT_ADDRESS, NETWORK, eventually
+from tests.lab.cluster import Cluster
 from tests.lab.dns_server import KEY, NameServer
 
 FOUR, SIX, PORT = f"{NETWORK}.210", "fd77:77::210", "8080"

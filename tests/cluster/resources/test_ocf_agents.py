@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Node, eventually
+from tests.lab.cluster import Cluster
 
 pytestmark = pytest.mark.skipif(
     not Path("/usr/lib/ocf/resource.d/heartbeat").is_dir(), reason="needs the package resource-agents"

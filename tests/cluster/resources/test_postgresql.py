@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.storage.loop_devices import devices_of, writers_of
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.hiccups import stalled_network
 from cluster_cli.lab.lab import NETWORK, Node, eventually
 from tests.cluster.timing import restore_timing
+from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS, CommitClient, allow_client, run_query
 
 pytestmark = pytest.mark.skipif(

@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster, run_cli
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 SCRIPT = """
 import os

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import textwrap
 
-from cluster_cli.lab.cluster import GROUP, Cluster
+from cluster_cli.lab.cluster import GROUP
 from cluster_cli.lab.lab import VIP, eventually
+from tests.lab.cluster import Cluster
 
 
 def test_a_script_sees_its_provider_node_and_reason(cluster: Cluster) -> None:

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Node, eventually
+from tests.lab.cluster import Cluster
 
 pytestmark = pytest.mark.skipif(
     not os.path.exists("/dev/loop-control") or shutil.which("mkfs.ext4") is None,

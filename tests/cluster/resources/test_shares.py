@@ -18,8 +18,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Node, environment, eventually
+from tests.lab.cluster import Cluster
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("smbd") is None, reason="needs the package samba"),

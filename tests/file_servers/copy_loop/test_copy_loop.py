@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Lab, eventually
 from tests.cluster.conftest import short_directory
 from tests.file_servers.copy_loop.kernel_client import KernelClient
+from tests.lab.cluster import Cluster
 
 pytestmark = [
     pytest.mark.skipif("CLUSSVC_CLIENT_INITRAMFS" not in os.environ, reason="run script/test-file-servers"),

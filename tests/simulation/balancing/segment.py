@@ -16,7 +16,7 @@ from random import Random
 
 from clussvc.model.ids import HostId
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, InterfaceAddress
-from clussvc.nlb.config.port_rule import PortRule, Protocol, find_rule
+from clussvc.nlb.config.port_rule import PortRule, Protocol
 from clussvc.nlb.protocol.convergence import Convergence
 from clussvc.nlb.protocol.heartbeat import (
     NO_ADDRESS,
@@ -57,6 +57,7 @@ from clussvc.nlb.protocol.messages import (
     SendRelayRequest,
     UseTable,
 )
+from tests.packets.reference_filter import find_rule
 
 MS = 1_000
 """Microseconds per millisecond."""

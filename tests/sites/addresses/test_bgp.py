@@ -5,10 +5,10 @@ import signal
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import eventually
 from cluster_cli.lab.routed import RoutedLab
 from tests.lab.bgp_router import BgpRouter
+from tests.lab.cluster import Cluster
 from tests.sites.addresses.support import SERVER, add_server, begin, closed_gate, wait_served, wait_server
 
 ADDRESSES = FOUR, SIX = "192.0.2.50", "2001:db8::50"

@@ -6,9 +6,10 @@ import sys
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster, CommandFailed
+from cluster_cli.lab.cluster import CommandFailed
 from cluster_cli.lab.lab import CLIENT_ADDRESS, environment, eventually
 from cluster_cli.lab.routed import RoutedLab, ipv6_of
+from tests.lab.cluster import Cluster
 from tests.sites.addresses.support import SERVER, add_server, begin, closed_gate, fetch, wait_served, wait_server
 
 PORT = 9000

@@ -7,9 +7,10 @@ import time
 
 import pytest
 
-from cluster_cli.lab.cluster import WEB_SERVER, Cluster, CommandFailed, run_cli
+from cluster_cli.lab.cluster import WEB_SERVER, CommandFailed, run_cli
 from cluster_cli.lab.lab import eventually
 from cluster_cli.lab.routed import RoutedLab
+from tests.lab.cluster import Cluster
 from tests.sites.cloud.fake_ec2 import OVERLAY, PORT, TABLE, FakeEc2, lab_interfaces
 from tests.sites.cloud.isolation import REGION
 

@@ -7,9 +7,10 @@ from contextlib import closing
 
 import pytest
 
-from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import Lab, eventually
 from tests.cluster.quorum.test_witness import wait_open
+from tests.lab.cluster import Cluster
 from tests.lab.witness_daemon import WitnessDaemon
 
 

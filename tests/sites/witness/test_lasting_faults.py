@@ -5,10 +5,10 @@ from contextlib import closing
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
 from tests.cluster.quorum.test_witness import wait_open
 from tests.lab import witness_daemon
+from tests.lab.cluster import Cluster
 from tests.sites.witness.test_daemon import owner_and_standby
 
 SLOW_DAEMON = """

@@ -4,9 +4,10 @@ from contextlib import closing
 
 import pytest
 
-from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.cluster import WORKER
 from cluster_cli.lab.lab import eventually
 from tests.cluster.quorum.test_witness import wait_open
+from tests.lab.cluster import Cluster
 from tests.sites.witness.servers import Azurite, SeaweedFs
 from tests.sites.witness.test_daemon import bring_back, lab, owner_and_standby, wait_trouble  # noqa: F401
 

@@ -16,7 +16,6 @@ from clussvc.nlb.config.port_rule import (
     PortRule,
     Protocol,
     RuleScope,
-    find_rule,
     parse_rule,
     parse_rules,
     parse_scope,
@@ -24,6 +23,7 @@ from clussvc.nlb.config.port_rule import (
     validate_rules,
 )
 from clussvc.nlb.mac import Address
+from tests.packets.reference_filter import find_rule
 
 VIP = IPv4Address("192.0.2.10")
 PORTS = st.integers(0, 65_535)
