@@ -22,9 +22,9 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from clussvc.compat.stored_reasons import FEWER_INSTANCES, IS_PARALLEL
 from clussvc.global_update.refusals import instance_read_only, name_reserved_for_instance, too_long_for_instances
 from clussvc.global_update.result import event_records, with_groups, with_resources
-from clussvc.global_update.stored_reasons import FEWER_INSTANCES, IS_PARALLEL
 from clussvc.model.config import INSTANCE_SIGN, Config, Group, Move, Resource
 from clussvc.model.ids import NAME_LENGTH_MAX, GroupId, NodeId, ResourceId
 from clussvc.model.index import index_of

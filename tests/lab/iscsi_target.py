@@ -10,6 +10,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+from clussvc.model.errors import ClusterError
 from clussvc.quorum.devices import iscsi
 from cluster_cli.lab.lab import NETWORK, START_TIMEOUT_S, Lab, Node, environment, eventually
 
@@ -18,9 +19,18 @@ TARGET = "iqn.2026-11.test:quorum"
 NEEDED = ("tgtd", "tgtadm")
 
 
+def has_libiscsi() -> bool:
+    """Return whether libiscsi is installed."""
+    try:
+        iscsi._library()
+    except ClusterError:
+        return False
+    return True
+
+
 def iscsi_available() -> bool:
     """Return whether the iSCSI library and the tgt programs are installed."""
-    return iscsi.available() and all(shutil.which(program) for program in NEEDED)
+    return has_libiscsi() and all(shutil.which(program) for program in NEEDED)
 
 
 class IscsiTarget:

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
+from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.database_operations import unfinished_operations
 from clussvc.diagnostics.rules.link_problems import running_outside
@@ -19,7 +20,6 @@ from clussvc.diagnostics.rules.primary_address import address_mismatches, unappl
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, restart_advice
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
-from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.groups.promotion import lacking_data, not_a_candidate
 from clussvc.groups.switchover import broken_replication
 from clussvc.model.config import Config, Group, Node, Resource

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from clussvc.compat.stored_reasons import CLUSTER_CREATED
 from clussvc.global_update.apply.constraints import with_renamed_references
 from clussvc.global_update.apply.network.networks import find_network, with_network
 from clussvc.global_update.apply.quorum.change import check_quorum
@@ -31,7 +32,6 @@ from clussvc.global_update.result import (
     with_node,
     with_resources,
 )
-from clussvc.global_update.stored_reasons import CLUSTER_CREATED
 from clussvc.global_update.undo_marks import UNDO_EVENT
 from clussvc.global_update.updates import (
     AddJoinToken,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from clussvc.compat.stored_reasons import BECOMING_PARALLEL, STARTED_ON_NODE
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self
 from clussvc.global_update.apply.ownership import with_pending_move, without_failures
@@ -36,7 +37,6 @@ from clussvc.global_update.result import (
     with_groups,
     with_resources,
 )
-from clussvc.global_update.stored_reasons import BECOMING_PARALLEL, STARTED_ON_NODE
 from clussvc.global_update.updates import (
     ClearFailures,
     CreateGroup,

@@ -12,13 +12,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.compat.events import is_heartbeat_timeout
+from clussvc.compat.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import dependents
 from clussvc.global_update.apply.fencing import end_pending_fence
 from clussvc.global_update.apply.quorum.witness import closed_for_new_process
 from clussvc.global_update.checks.constraints import with_valid_limits
 from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
-from clussvc.global_update.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
 from clussvc.global_update.updates import (
     ClearQuarantine,
     ConfirmNodeDown,

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
+from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.constraints.dependencies import providers
 from clussvc.global_update.instances import primary_resources_of, resource_instances
-from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in

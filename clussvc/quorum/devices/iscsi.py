@@ -55,15 +55,6 @@ class _UnsupportedError(Exception):
     """The target does not support the command."""
 
 
-def available() -> bool:
-    """Return whether libiscsi is installed."""
-    try:
-        _library()
-    except ClusterError:
-        return False
-    return True
-
-
 @cache
 def _library() -> Any:
     """Load libiscsi and declare the functions used here. Raises ClusterError(``device-unsuitable``) if it is

@@ -8,6 +8,8 @@ is still running.
 
 from __future__ import annotations
 
+import socket
+from collections import deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, Final, Generic, TypeVar, get_args
@@ -124,3 +126,22 @@ def command_codec() -> MessageCodec[MonitorCommand | Ping]:
 def report_codec() -> MessageCodec[MonitorReport | Pong]:
     """Return the codec for messages from a monitor."""
     return MessageCodec((*get_args(MonitorReport), Pong))
+
+
+def send_queued(connection: socket.socket, outbox: deque[bytes]) -> None:
+    """Send from the front of the queue as much as a non-blocking socket accepts.
+
+    If the peer is gone, the queue is emptied. The next read, or the peer's pidfd, reports that.
+    """
+    while outbox:
+        try:
+            sent = connection.send(outbox[0])
+        except BlockingIOError:
+            return
+        except OSError:
+            outbox.clear()
+            return
+        if sent < len(outbox[0]):
+            outbox[0] = outbox[0][sent:]
+            return
+        outbox.popleft()

@@ -15,7 +15,7 @@ from clussvc.model.monitor_messages import MonitorCommand, MonitorReport, Resour
 from clussvc.model.states import ResourceState
 from clussvc.resources.monitor.calls.timeouts import NEVER_MS
 from clussvc.resources.monitor.main_loop import MainLoop
-from clussvc.resources.monitor.protocol import FrameReader, Ping, Pong, command_codec, report_codec
+from clussvc.resources.monitor.protocol import FrameReader, Ping, Pong, command_codec, report_codec, send_queued
 
 OUTBOX_MAX: Final = 20_000
 """Maximum number of unread reports; beyond it the service counts as gone."""
@@ -108,19 +108,7 @@ class ServiceLink:
         self._flush()
 
     def _flush(self) -> None:
-        while self._outbox:
-            try:
-                sent = self._connection.send(self._outbox[0])
-            except BlockingIOError:
-                break
-            except OSError:
-                # The next read will detect that the service is gone. Commands that it sent earlier are still executed.
-                self._outbox.clear()
-                break
-            if sent < len(self._outbox[0]):
-                self._outbox[0] = self._outbox[0][sent:]
-                break
-            self._outbox.popleft()
+        send_queued(self._connection, self._outbox)
         if not self.gone:
             events = selectors.EVENT_READ | (selectors.EVENT_WRITE if self._outbox else 0)
             if self._selector.get_key(self._connection).events != events:

@@ -13,7 +13,6 @@ from typing import Any, Literal
 import pytest
 
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import iscsi
 from clussvc.quorum.devices.factory import open_device
 from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import SECTOR_BYTES
@@ -22,15 +21,16 @@ from tests.adapters.quorum import kernel_target
 from tests.adapters.quorum.fake_disks import KernelDisk, MemoryDisk
 from tests.adapters.quorum.fake_iscsi_target import FakeIscsiTarget, Quirks
 from tests.adapters.quorum.tgt_target import NamespaceDevice, TgtTarget
+from tests.lab.iscsi_target import has_libiscsi
 from tests.loop_devices import ATTACH_LOOP
 
 SIZE_BYTES = 8 * 1024 * 1024
 Open = Callable[[int], QuorumDevice]
 """Opens the device as the machine with the given number."""
 
-needs_library = pytest.mark.skipif(not iscsi.available(), reason="needs libiscsi (Debian and Ubuntu: libiscsi7)")
+needs_library = pytest.mark.skipif(not has_libiscsi(), reason="needs libiscsi (Debian and Ubuntu: libiscsi7)")
 needs_target = pytest.mark.skipif(
-    os.geteuid() != 0 or not shutil.which("tgtd") or not shutil.which("ip") or not iscsi.available(),
+    os.geteuid() != 0 or not shutil.which("tgtd") or not shutil.which("ip") or not has_libiscsi(),
     reason="an iSCSI target in a network namespace needs root, tgt, libiscsi and iproute2",
 )
 needs_kernel_target = pytest.mark.skipif(

@@ -54,6 +54,7 @@ from tests.adapters.quorum.device_fixtures import (
 from tests.adapters.quorum.fake_disks import KernelDisk
 from tests.adapters.quorum.fake_iscsi_target import NAME, POWER_ON, FakeIscsiTarget, Quirks
 from tests.adapters.quorum.tgt_target import TgtTarget
+from tests.lab.iscsi_target import has_libiscsi
 
 __all__ = ["loop", "machines", "target"]
 
@@ -88,7 +89,7 @@ def test_an_unresponsive_target_is_reported_as_lost(target: TgtTarget, machines:
 @pytest.fixture
 def odd(request: pytest.FixtureRequest) -> Iterator[FakeIscsiTarget]:
     """A target with the quirks for which the test is parametrized."""
-    if not iscsi.available():
+    if not has_libiscsi():
         pytest.skip("needs libiscsi (Debian and Ubuntu: libiscsi7)")
     made = FakeIscsiTarget(Quirks(**getattr(request, "param", {})), size_bytes=SIZE_BYTES)
     yield made

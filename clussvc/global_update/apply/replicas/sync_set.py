@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.apply.ownership import with_pending_move
 from clussvc.global_update.apply.replicas.forced_promotion import force_promotion, uses_scores
 from clussvc.global_update.apply.replicas.outdated_history import with_report, without_waiting
@@ -22,7 +23,6 @@ from clussvc.global_update.result import (
     with_groups,
     with_resources,
 )
-from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus, SetSyncSet
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId

@@ -45,7 +45,15 @@ from clussvc.resources.monitor.calls.active_calls import cpu_times, gil_holder, 
 from clussvc.resources.monitor.client.leftovers import release_leftovers
 from clussvc.resources.monitor.client.release_watch import ReleaseWatch
 from clussvc.resources.monitor.failsafe.lease_shm import SharedLease, make_lease_memory
-from clussvc.resources.monitor.protocol import HUNG_STATUS, FrameReader, Ping, Pong, command_codec, report_codec
+from clussvc.resources.monitor.protocol import (
+    HUNG_STATUS,
+    FrameReader,
+    Ping,
+    Pong,
+    command_codec,
+    report_codec,
+    send_queued,
+)
 from clussvc.resources.monitor_session import ResourcesReleased
 
 COMMANDS_MAX: Final = 20_000
@@ -412,18 +420,7 @@ class _MonitorProcess:
                 self._connection.shutdown(socket.SHUT_WR)
             return
         with self._lock:
-            while self._outbox:
-                try:
-                    sent = self._connection.send(self._outbox[0])
-                except BlockingIOError:
-                    break
-                except OSError:
-                    self._outbox.clear()  # The process is exiting; its pidfd will report that.
-                    break
-                if sent < len(self._outbox[0]):
-                    self._outbox[0] = self._outbox[0][sent:]
-                    break
-                self._outbox.popleft()
+            send_queued(self._connection, self._outbox)
             events = selectors.EVENT_READ | (selectors.EVENT_WRITE if self._outbox else 0)
         if self._selector.get_key(self._connection).events != events:
             self._selector.modify(self._connection, events)

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.result import with_resources
-from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.model.states import ResourceState
