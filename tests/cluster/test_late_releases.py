@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.process.cgroups import is_frozen_process
-from cluster_cli.lab.cluster import VIP, WORKER
-from cluster_cli.lab.lab import eventually
+from cluster_cli.lab.cluster import WORKER
+from cluster_cli.lab.lab import VIP, eventually
 from tests.adapters.resources.suspending import Counter, needs_freezer
 from tests.cluster.test_suspension_faults import GROUP, WRITER, Scene
 from tests.cluster.test_suspension_faults import scene as scene
