@@ -226,6 +226,7 @@ nav:
           - decisions/heartbeats.md
           - decisions/short-heartbeats.md
           - decisions/secrets.md
+          - decisions/packages.md
           - decisions/typed-api.md
           - decisions/messages.md
           - decisions/console.md

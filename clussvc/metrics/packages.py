@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from types import ModuleType
@@ -37,6 +38,13 @@ def ask_exporter(manifest: Manifest, question: Callable[[ModuleType], T]) -> T:
     """Call a package's exporter. Raises what it raises, or ClusterError."""
     exporter = guard.load(manifest, f"{manifest.package}.exporter", wait_s=EXPORTER_LIMIT_S)
     return guard.call(manifest, lambda: question(exporter), limit_s=EXPORTER_LIMIT_S)
+
+
+def health_paths(config: Config) -> Iterator[str]:
+    """Yield the description of the health checks of each exporter that has some, and works."""
+    for manifest in exporters(config):
+        with contextlib.suppress(ClusterError, AttributeError):
+            yield ask_exporter(manifest, lambda exporter: str(exporter.PATHS))
 
 
 def exporter_families(assessment: Assessment) -> Iterator[Metric]:

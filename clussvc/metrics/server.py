@@ -31,7 +31,7 @@ from clussvc.metrics import health
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.families import MetricsInput, families
 from clussvc.metrics.nlb import local_host_statuses
-from clussvc.metrics.packages import ask_exporter, exporters
+from clussvc.metrics.packages import ask_exporter, exporters, health_paths
 from clussvc.metrics.status import public_report
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -109,9 +109,9 @@ class MetricsServer:
 
     def _health(self, path: str, query: str) -> health.HealthStatus:
         if path == "/":
-            manifests = exporters(self._access.config())
-            paths = [ask_exporter(manifest, lambda exporter: getattr(exporter, "PATHS", "")) for manifest in manifests]
-            return health.HealthStatus(status=HTTPStatus.OK, because="\n".join([INDEX, *filter(None, paths)]))
+            return health.HealthStatus(
+                status=HTTPStatus.OK, because="\n".join([INDEX, *health_paths(self._access.config())])
+            )
         if path == "/health":
             return health.node_health(self._access.view())
         kind, _, name = path[1:].partition("/")

@@ -1,6 +1,8 @@
 """What an installed package adds works in every front end, and a broken one harms nothing else."""
 
 import json
+import subprocess
+import sys
 import tempfile
 import threading
 from pathlib import Path
@@ -21,11 +23,14 @@ from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.jobs import run_job
 from clussvc.packages import discovery, guard
 from clussvc.plugin.metrics import counter, gauge, publish_metrics
+from clussvc.service.queries.jobs import answer_job
 from cluster_cli import completion
 from cluster_cli.http_api import openapi
 from tests.cli.console_server.test_commands import Page
+from tests.cli.fake_access import FakeAccess
 from tests.cli.http_api.support import served_api
 from tests.plugins.example_package import COMMANDS, JournalCluster, forget, installed
+from tests.waiting import wait_until
 
 NAME = "LOG Journal"
 
@@ -115,7 +120,7 @@ def test_published_metrics_and_cards_reach_prometheus_and_the_console(cluster, j
         families = text_string_to_metric_families(_MetricsSource(cluster).text())
         return [sample for family in families for sample in family.samples]
 
-    assert cluster.journal_type(resource).looks_alive()
+    assert cluster.journal_type(resource).is_alive()
     (size,) = (sample for sample in series() if "journal" in sample.name)
     labels = {"cluster": "DEMO", "group": "LOG", "resource": NAME, "node": "NODE1", "file": journal.name}
     assert size[:3] == ("clussvc_journal_size_bytes", labels, 8)
@@ -194,6 +199,7 @@ def test_a_result_without_a_schema_leaves_only_its_package_out_of_the_document(p
         ("manifest.toml", "api_version = 99", "needs version 99"),
         ("manifest.toml", 'help = ""\ntypes = []\nobject = "Group"', "is taken"),
         ("handler.py", "1 / 0", "ZeroDivisionError"),
+        ("handler.py", "from clussvc.plugin.handler import *\nclass H(PackageHandler): pass", "@makes for lines"),
     ],
 )
 def test_a_broken_part_fails_only_the_commands_of_its_package(cluster, package, name, text, cause):
@@ -239,3 +245,23 @@ def test_a_coordinator_without_the_package_reports_it(cluster, package):
 
     shown = cluster.command("cluster operation show 1").output
     assert "the coordinator NODE1 cannot run it. No plug-in provides Journal. Install its package" in shown
+
+
+@pytest.mark.parametrize(
+    ("topic", "module", "start", "code"),
+    [
+        ("database job", "database_job_main", {"job": "replica.other", "other_values": {}}, "not-supported"),
+        ("domain job", "domain_job_main", {"job": "record", "mount_point": "", "aliases": []}, "no-provider"),
+    ],
+)
+def test_the_jobs_of_release_0_3_0_reach_their_packages(tmp_path, topic, module, start, code):
+    """An earlier node asks with its topic, and an earlier service starts its module."""
+    request = {**start, "arguments": {}, "values": {"StateFolder": "relative"}}
+    argv = [sys.executable, "-m", f"clussvc.service.{module}", tmp_path / "state.json"]
+    access, question = FakeAccess(), {"topic": topic, "id": "0" * 8, "start": request}
+
+    subprocess.run(argv, input=json.dumps(request), text=True, check=True)
+    wait_until(lambda: "progress" not in answer_job(access, tmp_path, question)["state"])
+
+    assert json.loads((tmp_path / "state.json").read_text())["code"] == code
+    assert answer_job(access, tmp_path, question)["state"]["code"] == code

@@ -52,6 +52,11 @@ def _class_of(manifest: Manifest) -> type[Handler]:
         bases = [kind for kind in PackageHandler.__subclasses__() if vars(module).get(kind.__name__) is kind]
     if len(bases) != 1:
         raise discovery.broken(manifest, "needs exactly one subclass of PackageHandler in its module handler")
+    answered = (
+        declared.method for declared in DECLARED[manifest.object].values() if not isinstance(declared, StartType)
+    )
+    if missing := [method for method in answered if not hasattr(getattr(bases[0], method, None), "_pyroExposed")]:
+        raise discovery.broken(manifest, f"has no method with @answers or @makes for {', '.join(missing)}")
     return type(f"{manifest.object}Handler", (*bases,), {"manifest": manifest})
 
 

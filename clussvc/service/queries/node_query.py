@@ -51,7 +51,7 @@ from clussvc.api.requests import plain
 from clussvc.comms.net_probe import probe_paths, start_echo
 from clussvc.comms.request import query_member
 from clussvc.comms.wire import FrameKind
-from clussvc.compat.jobs import JOB_TOPICS
+from clussvc.compat.jobs import DISK_CHECK_TOPIC, JOB_TOPICS, answer_disk_check
 from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.eventlog.reading import read_log
@@ -70,7 +70,6 @@ from clussvc.model.levels import MULTIPATH_LEVEL
 from clussvc.model.records import GAP
 from clussvc.model.resources.failures import WAITING_FOR
 from clussvc.model.resources.figures import FIGURES_TOPIC, METRICS_TOPIC
-from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.states import ResourceState
@@ -82,7 +81,6 @@ from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
 from clussvc.service.queries.figures import answer_figures
 from clussvc.service.queries.jobs import answer_job
-from clussvc.service.queries.mirror_disks import answer_mirror_disk
 from clussvc.service.queries.probes import answer_agents, answer_probes
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
@@ -202,7 +200,7 @@ class NodeQueries:
             ),
             METRICS_TOPIC: lambda _: {"samples": plain(self._access.published_metrics())},
             FIGURES_TOPIC: lambda _: answer_figures(self._node_config.run),
-            MIRROR_TOPIC: lambda question: answer_mirror_disk(self._node_config.addresses, question),
+            DISK_CHECK_TOPIC: lambda question: answer_disk_check(self._node_config.addresses, question),
             "log": self._log,
             RESOURCE_LOG_TOPIC: self._resource_log,
             "history": self._history,

@@ -256,3 +256,19 @@ def test_a_file_server_shows_its_domain_and_the_command_that_joins_it(console, p
         page, re.compile(r"ad\.example\.com.*FS1.*file-server status"), ".card:has(h2:text('Active Directory'))"
     )
     expect_text(page, text)
+
+
+def test_a_package_adds_its_card_and_the_forms_of_its_commands(console, page):
+    console.command("group", "SQL", "/create", "/template:postgresql-ha", "address=10.0.0.60/24")
+    page.evaluate("location.hash = '#group=SQL'")
+    expect_text(page, re.compile("Replay lag.*NODE1"), ".card:has(h2:text('PostgreSQL servers'))")
+
+    page.get_by_role("button", name="postgresql status").click()
+    page.get_by_role("button", name="Run").click()
+    expect_text(page, re.compile("Database: +SQL"), "dialog")
+    page.keyboard.press("Escape")
+
+    page.get_by_role("button", name="postgresql durability").click()
+    page.get_by_label("strict", exact=True).select_option("1")
+    page.get_by_role("button", name="Review").click()
+    expect_text(page, "cluster postgresql durability SQL --strict", "dialog")

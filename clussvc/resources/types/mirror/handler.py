@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final, cast
 from clussvc.admin.handlers.base import DeferredUpdate, Refused, answers, makes
 from clussvc.admin.handlers.package import PackageHandler, ask_node
 from clussvc.api.requests import Change, encoded, plain
+from clussvc.compat.jobs import DISK_CHECK_TOPIC
 from clussvc.model import reports
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
-from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.overview import mirrors
 
@@ -62,7 +62,7 @@ class MirrorHandler(PackageHandler):
             ) from error
         name = self.node(node).name
         question = {
-            "topic": MIRROR_TOPIC,
+            "topic": DISK_CHECK_TOPIC,
             "disk": disk,
             "mirror_id": mirror_id,
             "needed_bytes": needed_bytes,

@@ -10,15 +10,14 @@ from clussvc.linux.net.rtnetlink import own_addresses
 from clussvc.linux.storage import drbd
 from clussvc.linux.storage.file_systems import size_of
 from clussvc.model.errors import ClusterError
+from clussvc.resources.types.mirror.backing_disk import file_system_uuid, problem_with
+from clussvc.resources.types.needs import missing
 
 
-def answer_mirror_disk(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mapping[str, Any]:
+def answer(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the ``problems``, the ``size_bytes`` of the ``disk``, whether it ``has_data`` of the mirror, and this
     node's ``address`` in ``network``.
     """
-    from clussvc.resources.types.mirror.backing_disk import file_system_uuid, problem_with
-    from clussvc.resources.types.needs import missing
-
     disk, network = str(question["disk"]), str(question["network"])
     has_data = False
     try:
