@@ -150,6 +150,7 @@ nav:
       - Plug-ins:
           - plugins/index.md
           - plugins/commands.md
+          - plugins/checks.md
           - plugins/replication.md
           - plugins/testing.md
       - reference/health-checks.md

@@ -15,7 +15,8 @@ from clussvc.model.config import Node
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.figures import ClusterFigures, Sample
-from clussvc.model.security.access_lists import Opening
+from clussvc.model.resources.resource_type import TypeFault
+from clussvc.resources.hooks.calls import Answer, HookCall
 
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.admin.console_sessions import ConsoleSessions
@@ -286,15 +287,13 @@ class ClusterAccess(Protocol):
         """
 
     def installed_types(self) -> Sequence[TypeDeclaration]:
-        """Return the resource types of this node's release and installed packages.
+        """Return the resource types of this node's release and installed packages."""
 
-        Raises ClusterError(``types-unknown``) if the packages cannot be inspected.
-        """
+    def type_faults(self) -> Mapping[str, TypeFault]:
+        """Return the installed types that ``installed_types`` has last left out, by case-folded name."""
 
-    def access_openings(
-        self, type_name: str, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]
-    ) -> Sequence[Opening]:
-        """Return the ways in which a change would admit someone whom it does not name."""
+    def call_hook(self, config: Config, call: HookCall) -> Sequence[Answer]:
+        """Call a hook of a type on this node, and return an answer for each resource. A failure is in the answers."""
 
     def claims(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> Sequence[Sequence[str]]:
         """Return the claims for each type and its complete private properties. Raises ClusterError(``type-stuck``)."""

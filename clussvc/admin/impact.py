@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.admin.checks.constraints import move_refusal
-from clussvc.admin.checks.network.addresses import foreign_address_warning
 from clussvc.admin.checks.network.subnets import subnet_cautions
 from clussvc.admin.checks.promotion import target_refusal
 from clussvc.admin.checks.restarts import restart_cautions
@@ -32,7 +31,11 @@ from clussvc.groups.reporting.what_if import (
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.traits import Capability
 from clussvc.ports import ClusterAccess
+from clussvc.resources.addresses import foreign_address_warning
+from clussvc.resources.hooks.views import ClusterView, ResourceView
+from clussvc.resources.known_types import has_capability
 
 
 def consequences(
@@ -142,10 +145,14 @@ def _unreachable(access: ClusterAccess, config: Config, updates: Sequence[Update
 
 
 def _foreign_addresses(before: Config, after: Config) -> Iterator[Caution]:
+    cluster = ClusterView(after)
     for resource in after.resources.values():
         former = before.resources.get(resource.id)
         changed = former is None or former.private.get("Address") != resource.private.get("Address")
-        if changed and resource.instance_of is None and (text := foreign_address_warning(after, resource)):
+        is_new = (
+            changed and resource.instance_of is None and has_capability(after, resource, Capability.FLOATING_ADDRESS)
+        )
+        if is_new and (text := foreign_address_warning(ResourceView(cluster, resource))):
             yield Caution(code="foreign-address", text=text)
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from clussvc.admin.checks.change_effects import mismatch_notes
+from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.claims import claim_refusal
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.wire import CHANGES_MAX
@@ -47,7 +47,8 @@ _READ_ONLY_METHODS: Final = (
     "view",
     "node_id",
     "installed_types",
-    "access_openings",
+    "type_faults",
+    "call_hook",
     "value_problems",
     "claims",
     "check_config",
@@ -195,7 +196,7 @@ def prepare(
         if not dry_run.restoring:
             return refusal
         dry_run.notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
-    dry_run.notes += mismatch_notes(before, dry_run.config())
+    dry_run.notes += problem_notes(access, before, dry_run.config())
     batch = Batch(updates=tuple(dry_run.updates), whole=access.config().level >= 1)
     # Reject a batch that is too large for a log entry now, instead of after the proposal timeout.
     encode_proposal(Proposal(request=RequestId(identifier), proposer=access.node_id(), at_ms=0, update=batch))

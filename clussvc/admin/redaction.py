@@ -17,6 +17,8 @@ from clussvc.model.security.redaction import Redactor, texts_of_secret
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, embedded_secrets, is_secret_parameter
 from clussvc.model.settings import FILE_LIST_BYTES_MAX
 from clussvc.ports import AgentParameters, ClusterAccess
+from clussvc.resources.hooks.calls import Answer, HookCall
+from clussvc.resources.known_types import type_of
 
 MESSAGE_LENGTH_MAX: Final = 16_000
 """Limit on the length of a message, which is cut before it is redacted.
@@ -108,7 +110,7 @@ def _items(value: object) -> tuple[str, ...]:
     return tuple(str(each) for each in items if isinstance(each, str | int))
 
 
-_ALLOWED_METHODS: Final = ("access_openings", "view", "node_id", "installed_types", "certificate_ends", "history")
+_ALLOWED_METHODS: Final = ("view", "node_id", "installed_types", "type_faults", "certificate_ends", "history")
 
 
 class UnprivilegedAccess:
@@ -137,6 +139,12 @@ class UnprivilegedAccess:
     def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Report nothing: resource types validate values only for an administrator."""
         return ()
+
+    def call_hook(self, config: Config, call: HookCall) -> Sequence[Answer]:
+        """Ask only built-in types, whose hooks run nothing. Packages see values only for an administrator."""
+        if type_of(config, call.resources[0]).package:
+            return [Answer()] * len(call.resources)
+        return self._access.call_hook(config, call)
 
     def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
         """Report nothing: configuration checkers run only for an administrator."""

@@ -165,6 +165,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
         "Folder Port User KeepMB ProgramFolder LogFile": _RESTART,
         "KeepMB CloneRateMB": _MIB,
         "NeverSynchronous NeverPromoted": _RELOAD,
+        "TlsCertificate TlsKey TlsAuthority TlsServerName": {"per_node": True},
         "Settings BackupOptions BackupSecrets SourceOptions SourceSecrets": _SETTINGS,
         "Access": {**_TEXT, "item_start": r"(local|host\w*|include\w*)\s|#"},
         "BackupCommand BackupArchiveCommand": _COMMAND,

@@ -12,8 +12,8 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.resources.claims import Declared
-from clussvc.model.suggestions import advice, command
 from clussvc.model.view import LiveView
+from clussvc.resources.hooks.calls import Answer
 
 RESTART_PENDING = "restart-pending"
 """The code of the problem that marks a group or resource as waiting for a restart."""
@@ -74,7 +74,8 @@ class Probes:
     pacemaker: Sequence[str] = ()
     claims: Declared = field(default_factory=dict)
     claims_error: str = ""
-    addresses: Sequence[Problem] = ()
+    verdicts: Mapping[ResourceId, Answer] = field(default_factory=dict)
+    """What the types say about the stored values."""
     subnet_remedies: Mapping[str, str] = field(default_factory=dict)
     """The remedy for each of these addresses on a node that lacks its subnet."""
     stored: Config | None = None
@@ -111,16 +112,3 @@ def listed_name(config: Config, group: Group) -> str:
 def about_resource(config: Config, resource: Resource, area: str, node: str = "") -> Subject:
     """Return a resource as the object of a check."""
     return Subject(area, "resource", resource.name, listed_name(config, config.groups[resource.group]), node)
-
-
-def restart_advice(intro: str, config: Config, resource: Resource) -> str:
-    """Return the intro with the command that restarts a resource, or what does so below functional level 2."""
-    if config.level >= 2:
-        return advice(intro, "resource restart", resource=resource.name)
-    group = config.groups[resource.group].name
-    return f"{intro} {command('group', 'stop', group, '--wait')}; {command('group', 'start', group)}"
-
-
-def restart_command(config: Config, resource: Resource) -> str:
-    """Return that command alone."""
-    return str(restart_advice("", config, resource)).lstrip()

@@ -61,6 +61,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("NoteCertificate", "expires_ms"): 14,
     ("SetWitness", "credential"): 14,
     ("NodeDown", "fence"): 15,
+    ("ReportLacking", "faults"): 15,
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
 
@@ -163,7 +164,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
         *("down_ms", "stopped", "attributes", "transient_attributes", "quorum_paths"),
         *("fence_pending", "unfence_failure", "second_copies"),
-        *("withheld", "paused_by_patch"),
+        *("withheld", "paused_by_patch", "type_faults"),
     ),
     "Group": (
         *later_fields("group"),

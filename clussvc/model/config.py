@@ -22,7 +22,7 @@ from clussvc.model.resources.conditions import FAILED_ATTEMPT, code_in
 from clussvc.model.resources.deployments import Revision, RolloutMark
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
-from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.model.resources.resource_type import RegisteredType, TypeFault
 from clussvc.model.resources.stops import DeletedResource, Kill
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import LAN, Timing
@@ -172,6 +172,8 @@ class Node:
     """
     lacking: tuple[str, ...] = ()
     """The case-folded names of the cluster's resource types that are not installed on the node, as last reported."""
+    type_faults: Mapping[str, TypeFault] = field(default_factory=dict)
+    """The types that are installed but broken or of another version, by case-folded name. From level 3 on."""
     drained: tuple[GroupId, ...] = ()
     """The groups that were drained when the node was paused. They move back when it is resumed."""
     withheld: tuple[GroupId, ...] = ()

@@ -63,7 +63,7 @@ class Problem:
     """The group whose health it determines. For an instance, this is the parallel group."""
     node: str = ""
     operation: str = ""
-    """For a failure: start, monitor, stop or resume."""
+    """For a failure: start, monitor, stop, resume or replicate."""
     since_ms: int = 0
     """The wall-clock time at which it began; 0 if unknown."""
     count: int = 0

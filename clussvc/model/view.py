@@ -8,6 +8,7 @@ from enum import Enum, unique
 from typing import Final
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.problems import Problem
 from clussvc.model.states import HealthFault, NodePhase, ResourceState
 from clussvc.model.voting.witness import WitnessTie
 
@@ -159,6 +160,8 @@ class LiveView:
     """Why this node could not unfence itself. Below functional level 3, no other node knows that."""
     tie: str = ""
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
+    type_problems: tuple[Problem, ...] = ()
+    """What the resource types find wrong with the configuration. The service adds them to the view of the core."""
     note: str = ""
     """A sentence on why the node is not a member; empty if it is."""
 

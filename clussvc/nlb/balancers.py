@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Final
 
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.resources.conditions import NOT_READY
@@ -13,8 +12,6 @@ from clussvc.nlb.config.port_rule import PortRule, parse_rule
 from clussvc.nlb.config.properties import AGREED_PROPERTIES, PLANNED_DRAIN_S, TYPE_NAME, list_property, team_id
 from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
 from clussvc.nlb.host_warnings import SETTINGS
-
-MASTER_REMEDY: Final = "Set Master=1 on exactly one of its members."
 
 
 def has_balancer(resources: Iterable[Resource]) -> bool:

@@ -17,10 +17,10 @@ from clussvc.model.index import index_of
 from clussvc.model.problems import Health, Problem
 from clussvc.model.states import ResourceState
 from clussvc.nlb import host_warnings
-from clussvc.nlb.balancers import MASTER_REMEDY, master_problem, outdated_settings, team_members
+from clussvc.nlb.balancers import master_problem, outdated_settings, team_members
 from clussvc.nlb.config.parameters import HostParameters
 from clussvc.nlb.config.port_rule import FilteringMode, PortRule
-from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, read_properties
+from clussvc.nlb.config.properties import MASTER_REMEDY, TYPE_NAME, NlbProperties, read_properties
 from clussvc.nlb.control import HostAdminState, RuleAdminState
 
 

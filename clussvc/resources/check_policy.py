@@ -6,7 +6,7 @@ A check runs no service, so there is nothing to restart and no crash loop to slo
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Container, Sequence
 from typing import Final
 
 from clussvc.model.config import Config, Resource
@@ -71,10 +71,3 @@ def decide(resource: Resource, *, alone: bool, spare: bool = False) -> RestartDe
     return RestartDecision(
         verdict=RestartVerdict.FAIL_OVER, because=REPLACED if spare else "its group should fail over"
     )
-
-
-def needs_trial(old: Mapping[str, object], new: Mapping[str, object]) -> bool:
-    """Return whether a change of a check's complete properties could make a passing attempt fail."""
-    names = {*old, *new} - {"Interval", "Fall", "Rise", "StartPeriod", "Timeout"}
-    has_less_time = int(str(new.get("Timeout", 0))) < int(str(old.get("Timeout", 0)))
-    return has_less_time or any(old.get(name) != new.get(name) for name in names)

@@ -7,13 +7,10 @@ release.
 
 from __future__ import annotations
 
-import re
-import shlex
 from collections.abc import Collection, Iterator
 from typing import Final
 
 from clussvc.model.config import Config, Group, Resource
-from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.secrets import embedded_secrets
 from clussvc.model.suggestions import command
@@ -22,18 +19,16 @@ from clussvc.model.user_input.config_files import FILES, SECRET_FILES
 from clussvc.model.user_input.known_settings import (
     PropertyOwner,
     SettingProblem,
-    command_line_problem,
     setting_problems,
 )
 from clussvc.model.user_input.programs import ENVIRONMENT, SECRET_ENVIRONMENT
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.resources.connections.settings import reset_mistakes
+from clussvc.resources.hooks.paths import escape_problem
 from clussvc.resources.known_types import find_type
 from clussvc.resources.later_properties import level_mistakes
 from clussvc.resources.probe_ports import probe_port_mistakes
-from clussvc.resources.server_mistakes import server_mistakes
 
-_WITH_COMMAND_LINE: Final = frozenset({"Generic Application", "Scheduled Task", "Message Trigger"})
 _MILLISECONDS: Final = {
     "PendingTimeout": ("pending_timeout_ms", 1_000),
     "RestartPeriod": ("restart_period_ms", 1_000),
@@ -43,10 +38,6 @@ _MILLISECONDS: Final = {
 }
 """Properties in milliseconds, each with its attribute and the value below which seconds were probably meant."""
 _WINDOW: Final = ("FailbackWindowStart", "FailbackWindowEnd")
-_DEVICE_DIRECTORIES: Final = frozenset({"block", "cciss", "disk", "etherd", "loop", "mapper", "md", "mpath", "shm"})
-"""Directories in /dev that are not volume groups."""
-_MAPPED_VOLUME: Final = re.compile(r"/dev/(?:mapper/|disk/by-id/dm-name-)((?:[^/-]|--)+)-(?:[^/-]|--)+")
-"""VG-LV, in which the hyphens of both names are doubled."""
 
 
 def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | None = None) -> Iterator[SettingProblem]:
@@ -56,12 +47,10 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
     if isinstance(owner, Resource):
         info = find_type(config, owner.type)
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
-        found = [*setting_problems(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
+        found = [*setting_problems(config, owner, undeclared), *_escaping_paths(owner, info)]
         found += _implausible_durations(owner, info)
         found += _implausible_timeouts(owner, info)
         found += _exposed_secrets(config, owner, info)
-        found += _of_disk(config, owner)
-        found += _of_volume(config, owner)
         found += level_mistakes(config, owner)
         found += reset_mistakes(config, owner)
         found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
@@ -79,17 +68,11 @@ def _misspellings(undeclared: Collection[str], declared: Collection[str]) -> Ite
             yield SettingProblem(name=name, reason=f"its type does not read it; you may mean {meant}", certain=False)
 
 
-def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
-    line = str(resource.private.get("CommandLine", ""))
-    if resource.type in _WITH_COMMAND_LINE and line and (reason := command_line_problem(line)):
-        yield SettingProblem(name="CommandLine", reason=reason)
-    if resource.type == "Generic Service":
-        try:
-            shlex.split(str(resource.private.get("StartupParameters", "")))
-        except ValueError as error:
-            yield SettingProblem(
-                name="StartupParameters", reason=f"it cannot be split into arguments: {str(error).lower()}"
-            )
+def _escaping_paths(resource: Resource, info: TypeDeclaration | None) -> Iterator[SettingProblem]:
+    for name in (known.name for known in (info.private if info else ()) if known.syntax == "path"):
+        value = resource.private.get(name, ())
+        for reason in filter(None, map(escape_problem, value if isinstance(value, tuple) else (str(value),))):
+            yield SettingProblem(name=name, reason=reason)
 
 
 def _implausible_durations(resource: Resource, info: TypeDeclaration | None) -> Iterator[SettingProblem]:
@@ -146,67 +129,6 @@ def _exposed_secrets(config: Config, resource: Resource, info: TypeDeclaration |
 def _variables(resource: Resource, name: str) -> set[str]:
     items = resource.private.get(name)
     return {item.partition("=")[0] for item in items if "=" in item} if isinstance(items, tuple) else set()
-
-
-def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:
-    """Find a mount point shared with another disk. That works only while no node has both disks online."""
-    point = _mount_point(disk)
-    for other in config.resources.values() if point else ():
-        if other.id == disk.id or other.instance_of is not None or _mount_point(other) != point:
-            continue
-        owners = [config.nodes if each.possible_owners is None else each.possible_owners for each in (disk, other)]
-        if set(owners[0]) & set(owners[1]):
-            reason = f"disk {other.name!r} has the mount point {point} too, so no node can run both; choose another one"
-            yield SettingProblem(
-                name="MountPoint", reason=reason, certain=disk.persistent_state and other.persistent_state
-            )
-
-
-def _of_volume(config: Config, disk: Resource) -> Iterator[SettingProblem]:
-    """Find a volume of the same volume group in another group. The start of one takes the disks away from the other."""
-    path = _physical_disk(disk)
-    for other in config.resources.values() if path else ():
-        paths = (path, _physical_disk(other))
-        if other.group != disk.group and (name := _common_volume_group(*paths)):
-            # Only VG/LV proves that there is such a volume group. Other devices can have paths of the other forms.
-            is_proven = any(not each.startswith("/") for each in paths) and all(map(_volume_group, paths))
-            group, verb = config.groups[other.group].name, "is" if is_proven else "seems to be"
-            reason = f"disk {other.name!r} of group {group} {verb} in the volume group {name} too, which only one node "
-            reason += "can own; put both disks into one group, or use another volume group"
-            certain = is_proven and disk.persistent_state and other.persistent_state
-            yield SettingProblem(name="Disk", reason=reason, certain=certain)
-
-
-def _physical_disk(resource: Resource) -> str:
-    is_disk = resource.type == "Physical Disk" and resource.instance_of is None
-    return str(resource.private.get("Disk", "")) if is_disk else ""
-
-
-def _common_volume_group(first: str, second: str) -> str:
-    """Return the volume group that one of two disks takes over at its start, if it also holds the other one."""
-    for taking, other in ((first, second), (second, first)):
-        name = _volume_group(taking)
-        if name and name in (_volume_group(other), _mapped_volume_group(other)):
-            return name
-    return ""
-
-
-def _volume_group(disk: str) -> str:
-    """Return the VG of ``VG/LV`` or ``/dev/VG/LV``. With these forms, the cluster takes over the volume group."""
-    name, _, volume = disk.removeprefix("/dev/").partition("/")
-    is_other_device = disk.startswith("/") and name in _DEVICE_DIRECTORIES
-    return name if volume and "/" not in volume and not is_other_device else ""
-
-
-def _mapped_volume_group(disk: str) -> str:
-    """Return the VG of a device mapper name. Such a disk takes over nothing, but can lose its volume group."""
-    found = _MAPPED_VOLUME.fullmatch(disk)
-    return found[1].replace("--", "-") if found else ""
-
-
-def _mount_point(resource: Resource) -> str:
-    point = resource.private.get("MountPoint") if resource.type in DISK_TYPES else None
-    return "/" + "/".join(part for part in str(point).split("/") if part not in ("", ".")) if point else ""
 
 
 def _of_group(group: Group) -> Iterator[SettingProblem]:

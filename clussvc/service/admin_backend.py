@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import structlog
@@ -27,17 +27,16 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.resources.figures import ClusterFigures, Sample
-from clussvc.model.resources.resource_type import TypeDeclaration
-from clussvc.model.security.access_lists import Opening
+from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
+from clussvc.resources.hooks.calls import Answer, HookCall
 from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.resources.sdk.figures import local_metrics
-from clussvc.resources.types.catalogue import access_openings
 from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.service.pki.issuer import Issuer
@@ -47,6 +46,7 @@ from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.queries.figures import FigureCollector
 from clussvc.service.queries.node_query import NodeQueries
 from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.service.resource_types.problem_cache import ProblemCache
 from clussvc.service.runtime import Runtime, SystemClock
 from clussvc.service.workers.audit import AuditTrail
 from clussvc.service.workers.console import ConsoleManager
@@ -72,6 +72,7 @@ class Components:
     fencing: FencingManager
     heartbeats: HeartbeatNetwork
     inspector: TypeInspector
+    type_problems: ProblemCache
     issuer: Issuer
     keys: KeyManager
     logs: LogManager
@@ -114,7 +115,8 @@ class AdminBackend:
 
     def view(self) -> LiveView:
         """Return this node's live state."""
-        return self._runtime.view()
+        view, problems = self._runtime.view(), self._parts.type_problems.problems(self.config())
+        return replace(view, type_problems=problems) if problems else view
 
     def execute(
         self,
@@ -196,11 +198,13 @@ class AdminBackend:
         """Return the resource types installed on this node."""
         return self._parts.inspector.installed()[0]
 
-    def access_openings(
-        self, type_name: str, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]
-    ) -> Sequence[Opening]:
-        """Return the ways in which a change would admit someone whom it does not name."""
-        return access_openings(type_name, old, new)
+    def type_faults(self) -> Mapping[str, TypeFault]:
+        """Return the faults of the installed types."""
+        return self._parts.inspector.packages.inventory.faults
+
+    def call_hook(self, config: Config, call: HookCall) -> Sequence[Answer]:
+        """Call a hook of a type."""
+        return self._parts.inspector.call_hook(config, call, self.redactor())
 
     def claims(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> Sequence[Sequence[str]]:
         """Return what resources with these types and values claim."""

@@ -113,6 +113,7 @@ from clussvc.service.queries.node_query import NodeQueries, machine_up_ms
 from clussvc.service.queries.probes import second_copy_watch
 from clussvc.service.queries.quorum import QuorumQueries
 from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.service.resource_types.problem_cache import ProblemCache
 from clussvc.service.resource_types.readiness_check import ReadinessChecker
 from clussvc.service.resource_types.registration import TypeRegistrar
 from clussvc.service.runtime import Inbox, Runtime, SystemClock
@@ -243,7 +244,14 @@ class ClusterService(Runtime):
     def _open_types(self) -> None:
         node = NodeId(self._node_config.node_id)
         self._inspector = TypeInspector(node_name=self._node_config.node)
-        self._background_inspector = TypeInspector(node_name=self._node_config.node, background=True)
+        self._background_inspector = TypeInspector(
+            node_name=self._node_config.node, background=True, packages=self._inspector.packages
+        )
+        self._type_problems = ProblemCache(
+            self._node_config.node,
+            lambda config, call: self._background_inspector.call_hook(config, call, self.secrets.redactor),
+            self._inspector.packages,
+        )
         self._types = TypeRegistrar(
             node, installed=lambda: self._inspector.installed(self.config()), config=self.config, execute=self.execute
         )
@@ -552,6 +560,7 @@ class ClusterService(Runtime):
                 fencing=self._fencing,
                 heartbeats=self._heartbeats,
                 inspector=self._inspector,
+                type_problems=self._type_problems,
                 issuer=self._issuer,
                 keys=self._keys,
                 logs=self._logs,
@@ -672,6 +681,7 @@ class ClusterService(Runtime):
         self._witness.stop()
         self._health_probe.stop()
         self._types.stop()
+        self._type_problems.stop()
         self._readiness.stop()
         self._second_copies.stop()
         self._inspector.close()
@@ -873,6 +883,7 @@ class ClusterService(Runtime):
     def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
         super()._handle_applied(event)
         self._types.update_config(event.config)
+        self._type_problems.update_config(event.config)
         self._readiness.update_config(event.config)
         self._second_copies.update_config(event.config)
         self._balancers.update_config(event.config)

@@ -24,6 +24,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ABSENT_PATHS
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
+from clussvc.resources.sdk.errors import describe_error
 from clussvc.resources.sdk.probing import run_probes
 from clussvc.resources.sdk.validation import (
     CLAIMS_TIMEOUT_MS,
@@ -37,7 +38,13 @@ from clussvc.resources.sdk.validation import (
     timeouts_among,
 )
 from clussvc.resources.types.base import is_built_in
-from clussvc.resources.types.catalogue import TypeCatalogue, package_declarations
+from clussvc.resources.types.catalogue import (
+    BrokenType,
+    TypeCatalogue,
+    package_declarations,
+    package_points,
+    package_type,
+)
 from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
 from clussvc.resources.types.needs import examining
 from clussvc.service.priority import reset_priority
@@ -63,7 +70,13 @@ def _to_json(value: object) -> Any:
 
 def answer(question: dict[str, Any]) -> dict[str, Any]:
     """Answer one request from the service."""
-    if question["ask"] == "declarations":
+    if question["ask"] == "package type":
+        return _package_type(question["type"])
+    if question["ask"] == "hook":
+        return {"answers": _hook_answers(question)}
+    if question["ask"] == "guards":
+        return _guard_starts(question)
+    if question["ask"] == "declarations":  # A running service of an earlier release asks this.
         declared, problems = package_declarations()
         return {"declared": [_to_json(each) for each in declared], "troubles": dict(problems)}
     if question["ask"] == "ready":
@@ -78,6 +91,48 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
     if question["ask"] == "obstacles":
         return {"found": [_suspension_obstacle(*each) for each in question["resources"]]}
     return _answer_about_type(question)
+
+
+def _package_type(name: str) -> dict[str, Any]:
+    try:
+        described = package_type(package_points()[name])
+    except BrokenType as error:
+        return {"fault": _to_json(error.fault)}
+    return {"type": _to_json(described)}
+
+
+def _hook_answers(question: dict[str, Any]) -> list[Any]:
+    # Most requests do without the configuration model, which would double the start-up time.
+    from clussvc import codec
+    from clussvc.model.config import Config
+    from clussvc.resources.hooks.calls import Answer, HookCall
+    from clussvc.resources.types.hook_runner import run_hook
+
+    call = codec.from_plain(HookCall, question["call"])
+    try:
+        answers = run_hook(TypeCatalogue().find(call.type), codec.from_plain(Config, question["config"]), call)
+    except ClusterError as error:
+        answers = [Answer(error=error.message)] * len(call.resources)
+    plain = []
+    for result in answers:
+        try:
+            # Dataclasses accept fields of any class. Decoding checks them.
+            checked = msgspec.json.decode(msgspec.json.encode(result, enc_hook=encodable), type=Answer)
+        except (TypeError, ValueError, msgspec.MsgspecError) as error:
+            checked = Answer(error=f"{call.hook} returned something unusable: {error}")
+        plain.append(_to_json(checked))
+    return plain
+
+
+def _guard_starts(question: dict[str, Any]) -> dict[str, Any]:
+    lists = [_from_json(list[dict[str, PropertyValue]], question[key]) for key in ("started", "stopped")]
+    try:
+        of_type = TypeCatalogue().find(question["type"])
+        started, stopped = ([complete_private(of_type.info, values) for values in resources] for resources in lists)
+        of_type.guard_starts(Path(question["node"]), started, stopped)
+    except Exception as error:  # noqa: BLE001 -- whatever it raises is its answer
+        return {"error": ["type-broken", f"guard_starts failed: {describe_error(error)}"]}
+    return {}
 
 
 def _answer_about_type(question: dict[str, Any]) -> dict[str, Any]:

@@ -40,7 +40,7 @@ from clussvc.model.ids import NodeId
 from clussvc.quorum.majority import is_majority
 from clussvc.setup.bootstrap import read_bootstrap, service_lock
 from clussvc.setup.clone_check import CLONE_NAME
-from clussvc.setup.leftovers import terminate_resources, update_guards
+from clussvc.setup.leftovers import remove_guards, terminate_resources
 from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE, NodeConfig, cleanup_marker, read_node_config
 from clussvc.setup.rollback_detection import high_water_file
 
@@ -218,7 +218,7 @@ def _release_machine(data: Path, wait_s: float) -> None:
             "Stop them or restart the machine, and repeat this",
         )
     try:
-        update_guards(data, ())
+        remove_guards(data)
     except OSError as error:
         raise ClusterError("cleanup-failed", f"cannot remove {error.filename}: {error.strerror}") from error
 

@@ -2,43 +2,34 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
-from clussvc.diagnostics.validate.host.facts import Needs, ServerFile
+from clussvc.diagnostics.validate.host.facts import Needs
 from clussvc.diagnostics.validate.host.needs import admin_ports, node_needs, node_ports
 from clussvc.diagnostics.validate.host.report import machine_report
-from clussvc.diagnostics.validate.host.servers import SERVERS
 from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.fencing.self_fence import parse_methods
 from clussvc.linux.host.inspection import inspect_host
 from clussvc.linux.host.reading import HostReader
 from clussvc.model.config import Config, Node
-from clussvc.model.errors import ClusterError
+from clussvc.resources.hooks.calls import CallHook
+from clussvc.resources.hooks.results import HostServer
 from clussvc.resources.sdk import apparmor
-from clussvc.resources.sdk.paths import RUNTIME_ROOT
-from clussvc.resources.types.service.systemctl import unit_name
 from clussvc.setup.node_config import DEFAULT_ADMIN_PORT, NodeConfig
 from clussvc.setup.rollback_detection import vm_generation_id
 
-_SAMBA_HELPERS: Final = ("samba-dcerpcd", "samba-rpcd", "samba-rpcd-classic")
-"""The AppArmor profiles of the programs that smbd starts, for example to list its shares."""
 
-
-def check_node(config: Config, node: Node, file: NodeConfig) -> dict[str, Any]:
+def check_node(config: Config, node: Node, file: NodeConfig, call_hook: CallHook) -> dict[str, Any]:
     """Check the machine of a running node."""
     methods = parse_methods(file.self_fence)
     watchdog = next((str(each.device) for each in methods if each.kind == "watchdog"), "")
-    needs = node_needs(config, node, admin_port=file.admin_port, watchdog=watchdog, self_fence=bool(methods))
-    units = {}
-    for typed, resource in needs.units.items():
-        # The readiness check reports an invalid name. Here it would make systemd refuse the whole query.
-        with contextlib.suppress(ClusterError):
-            units[unit_name(typed)] = resource
-    return _reply(replace(needs, units=units), missing_rules(needs.files, file.run))
+    needs = node_needs(config, node, call_hook)
+    ports = (*needs.ports, *admin_ports(node.addresses[0], file.admin_port))
+    needs = replace(needs, ports=ports, watchdog=watchdog, fenced=needs.fenced or bool(methods))
+    return _reply(needs, missing_rules(needs.servers.values(), file.run))
 
 
 def check_candidate(peers: Mapping[str, Sequence[str]], port: int) -> dict[str, Any]:
@@ -48,19 +39,15 @@ def check_candidate(peers: Mapping[str, Sequence[str]], port: int) -> dict[str, 
     return _reply(Needs(ports=tuple(ports), floating=tuple(peers), is_node=False), {})
 
 
-def missing_rules(files: Sequence[ServerFile], run_directory: Path) -> dict[str, str]:
+def missing_rules(servers: Iterable[HostServer], run_directory: Path) -> dict[str, str]:
     """Return the programs whose AppArmor profiles deny them their files, each with the remedy."""
+    by_programs: dict[tuple[str, ...], list[HostServer]] = {}
+    for server in servers:
+        if server.directories or server.files:
+            by_programs.setdefault(server.programs, []).append(server)
     found: dict[str, str] = {}
-    for server in dict.fromkeys(each.server for each in files):
-        programs, rules = SERVERS[server].programs, [_rule(each) for each in files if each.server == server]
-        if server == "Samba":
-            programs += _SAMBA_HELPERS
-            rules.append(apparmor.below(run_directory, "smb-*/{,**}", "smb-192.0.2.1/smb.conf"))
-            rules.append(apparmor.below(RUNTIME_ROOT, "smb-*/{,**}", "smb-0/lock/locking.tdb"))
-        else:
-            rules.append(apparmor.for_config_checks())
-        if server == "Mosquitto":
-            rules.append(apparmor.in_runtime_directory(apparmor.ANY_RUNTIME_DIRECTORY, "mosquitto.*", "mosquitto.conf"))
+    for programs, alike in by_programs.items():
+        rules = list(dict.fromkeys(rule for server in alike for rule in _rules(server, run_directory)))
         rules.append(replace(apparmor.below(run_directory, "*/log/*.log", "", "a"), example=None))
         # Several names can be links to one program, as mysqld and mariadbd are.
         remedies = {apparmor.remedy(program, rules): program for program in reversed(programs)}
@@ -68,9 +55,13 @@ def missing_rules(files: Sequence[ServerFile], run_directory: Path) -> dict[str,
     return found
 
 
-def _rule(file: ServerFile) -> apparmor.Rule:
-    path = Path(file.path)
-    return apparmor.below(path, "{,**}", "file", "lrwk") if file.is_directory else apparmor.for_reading(path)
+def _rules(server: HostServer, run_directory: Path) -> Iterator[apparmor.Rule]:
+    yield from (apparmor.below(Path(path), "{,**}", "file", "lrwk") for path in server.directories)
+    yield from (apparmor.for_reading(Path(path)) for path in server.files)
+    if server.checks_config:
+        yield apparmor.for_config_checks()
+    for files in server.patterns:
+        yield apparmor.below(Path(files.directory or run_directory), files.pattern, files.example)
 
 
 def _reply(needs: Needs, rules: Mapping[str, str]) -> dict[str, Any]:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
+import json
 import queue
+import subprocess
 import sys
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from clussvc.fencing.self_fence import fence_self, parse_methods
 from clussvc.model.config import Resource
@@ -18,7 +21,7 @@ from clussvc.model.resources.resource_type import complete_private
 from clussvc.resources.monitor.client.connection import MonitorClient
 from clussvc.resources.monitor.client.leftovers import release_leftovers
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, monitor_directory
-from clussvc.resources.types.catalogue import WITH_START_GUARDS, TypeCatalogue
+from clussvc.resources.types.catalogue import WITH_START_GUARDS, TypeCatalogue, package_points
 from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, service_lock
 from clussvc.setup.node_config import NodeConfig
 
@@ -26,6 +29,7 @@ TERMINATE_S: Final = 60.0
 """How long a monitor may take to terminate leftovers. Each of its steps takes a few seconds at most."""
 SURVIVORS_S: Final = 1.0
 """How long ``release`` leaves the work to monitors that have survived the service."""
+GUARDS_S: Final = 10.0
 POLL_INTERVAL_S: Final = 0.1
 STOP_MS: Final = 5_000
 MONITORS_AT_ONCE: Final = 8
@@ -38,6 +42,24 @@ def update_guards(data: Path, resources: Sequence[Resource]) -> None:
         started = [complete_private(kind.info, each.private) for each in own if each.persistent_state]
         stopped = [complete_private(kind.info, each.private) for each in own if not each.persistent_state]
         kind.guard_starts(data, started, stopped)
+
+
+def guard_request(type_name: str, data: Path, resources: Sequence[Resource]) -> dict[str, Any]:
+    """Return the request with which the inspector process does the same for the type of a package."""
+    own = [resource for resource in resources if resource.type.casefold() == type_name.casefold()]
+    started = [dict(resource.private) for resource in own if resource.persistent_state]
+    stopped = [dict(resource.private) for resource in own if not resource.persistent_state]
+    return {"ask": "guards", "type": type_name, "node": str(data), "started": started, "stopped": stopped}
+
+
+def remove_guards(data: Path) -> None:
+    """Remove the guards of all types. A broken package cannot prevent that. Raises ClusterError or OSError."""
+    update_guards(data, ())
+    words = (sys.executable, "-m", "clussvc.service.type_inspector_main")
+    for name in package_points():
+        request = json.dumps(guard_request(name, data, ())) + "\n"
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            subprocess.run(words, input=request, text=True, stdout=subprocess.DEVNULL, timeout=GUARDS_S, check=False)
 
 
 def release(file: NodeConfig) -> None:

@@ -62,9 +62,13 @@ from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, 
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
-from clussvc.resources.types.catalogue import TypeCatalogue, access_openings, built_in_declarations
+from clussvc.resources.hooks.calls import Answer
+from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations, is_built_in_name
 from clussvc.resources.types.config_check import run_check
+from clussvc.resources.types.hook_runner import run_hook
 from clussvc.service.known_secrets import KnownSecrets
+from clussvc.service.resource_types.packages import Packages
+from clussvc.service.resource_types.problem_cache import ProblemCache
 from clussvc.service.workers.operations import run_operation
 
 START_MS = 1_767_225_600_000
@@ -142,6 +146,7 @@ class FakeAccess:
         """If False, a started operation waits for ``run_operations``."""
         self.restarts = dict.fromkeys(NODES, 0)
         """How often the service of each node has restarted in place."""
+        self._problems = ProblemCache("NODE1", self.call_hook, Packages())
         self._found(name)
 
     # --- the ClusterAccess port ---------------------------------------------------------------------------------------
@@ -149,7 +154,13 @@ class FakeAccess:
     def installed_types(self) -> Sequence[TypeDeclaration]:
         return (*self._types, *self.packages)
 
-    access_openings = staticmethod(access_openings)
+    def type_faults(self):
+        return {}
+
+    def call_hook(self, config, call):
+        if not is_built_in_name(call.type):
+            return [Answer()] * len(call.resources)
+        return run_hook(TypeCatalogue().find(call.type), config, call)
 
     def claims(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> Sequence[Sequence[str]]:
         catalogue, built_in = TypeCatalogue(), {each.name for each in self._types}
@@ -266,6 +277,7 @@ class FakeAccess:
             index=self._index,
             peers=others,
             links=self.links,
+            type_problems=self._problems.problems(self._config),
             heard=running,
             running=running,
             note="" if self.quorum else "NODE2 and NODE3 are not heard",

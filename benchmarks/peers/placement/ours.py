@@ -24,6 +24,7 @@ from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
+from clussvc.resources.hooks.calls import Answer, HookCall
 from clussvc.resources.types.catalogue import built_in_declarations
 
 ROUNDS_MAX: Final = 500
@@ -73,7 +74,10 @@ class Cluster:
         """Accept all parameters, because the agents need not be installed."""
         return ()
 
-    access_openings = check_config = value_problems
+    check_config = value_problems
+
+    def call_hook(self, _config: object, call: HookCall) -> Sequence[Answer]:
+        return [Answer()] * len(call.resources)
 
     def execute(self, update: updates.Update, **_: object) -> Report | None:
         """Apply an update."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -10,8 +10,8 @@ from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.capacity import Usage
 from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
-from clussvc.diagnostics.rules.database_operations import unfinished_operations
 from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.instances import primary_resources_of
 from clussvc.global_update.updates import (
     Batch,
     CreateResource,
@@ -24,8 +24,10 @@ from clussvc.global_update.updates import (
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.problems import Problem
 from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
+from clussvc.resources.hooks.problems import UNFINISHED
 from clussvc.resources.known_types import find_type
 
 NOTES_MAX: Final = 10
@@ -86,7 +88,7 @@ def with_whole_group_name(config: Config, one: Assigned) -> Assigned:
     return one
 
 
-def busy_provider_refusal(config: Config, group: Group) -> Report | None:
+def busy_provider_refusal(config: Config, group: Group, type_problems: Sequence[Problem]) -> Report | None:
     """Refuse a start that would also start a database that a restore, upgrade or adoption has stopped."""
     own = {each.id for resource in config.resources_of(group.id) for each in replicas_used_by(config, resource)}
     for provider in (each for each in all_firm_providers(config, group) if not is_wanted(config, each)):
@@ -96,11 +98,10 @@ def busy_provider_refusal(config: Config, group: Group) -> Report | None:
         resources = [*members, *(replica for each in members for replica in replicas_used_by(config, each))]
         if any(each.id in own for each in resources):
             continue  # The group is part of that database, so the operation itself starts it.
-        problems = (
-            one
-            for each in resources
-            for one in unfinished_operations(config, provider.name, each.private, is_online=False)
-        )
+        parents = (config.resources[each.instance_of or each.id] for each in resources)
+        primaries = (primary for parent in parents for primary, _ in primary_resources_of(config, parent))
+        groups = {provider.name, *(config.groups[primary.group].name for primary in primaries)}
+        problems = (one for one in type_problems if one.code == UNFINISHED and one.group in groups)
         if problem := next(problems, None):
             message = f"Group {group.name!r} depends on {provider.name!r}, and would start it. {problem.summary}"
             return Report.of(problem.code, 5023, "{message}; finish or revert that first.", message=message)

@@ -10,16 +10,14 @@ Together with :mod:`.property_mistakes`, this is the config validation that runs
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import Final
 
-from clussvc.admin.checks.change_effects import effect_notes
-from clussvc.admin.checks.domain_accounts import local_account_notes
-from clussvc.admin.checks.postgresql import postgresql_refusal
+from clussvc.admin.checks.change_effects import effect_notes, needs_restart
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
-from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import Batch, CreateResource, SetResourceProperties, Update
@@ -27,17 +25,24 @@ from clussvc.groups.config_checks import check_on, checking_node, interface_node
 from clussvc.groups.probing import ADOPT_RUNNING
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import NodeId, ResourceId
-from clussvc.model.messages import without_outcome
+from clussvc.model.ids import NodeId
+from clussvc.model.messages import Message, without_outcome
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import Remark, split_remarks
-from clussvc.model.resources.ocf_agents import INSTANCE
-from clussvc.model.resources.resource_type import TypeDeclaration, complete_private
+from clussvc.model.resources.resource_type import TypeDeclaration, check_kinds, complete_private
 from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
-from clussvc.resources.known_types import check_private, find_type, has_capability
+from clussvc.resources.hooks.calls import HookCall
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.known_types import check_private, find_type, has_capability, type_of
 from clussvc.resources.probe_ports import probe_port_notes
+
+_STATUS_IN_USE: Final = 5057
+"""ERROR_CLUSTER_IPADDR_IN_USE."""
+
+Changes = Mapping[str, PropertyValue | None]
 
 
 def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
@@ -46,12 +51,16 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
     Checks that could not run, and when the change takes effect, are added to ``notes``.
     A restore is never refused for these reasons, because the cluster has accepted its values before.
     """
-    remarks: dict[ResourceId, dict[Remark, str]] = {}
-    refusal = mistake_refusal(config, update, notes) or _first_objection(access, config, update, notes, remarks)
-    refusal = refusal or _opening_refusal(access, config, update, notes)
-    for resource, _ in _changed_resources(config, update):
-        notes += effect_notes(config, resource, remarks.get(resource.id, {}))
-        notes += local_account_notes(config, resource) if refusal is None else ()
+    refusal = mistake_refusal(config, update, notes)
+    for resource, names in _changed_resources(config, update):
+        objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, notes)
+        verdicts = _verdicts(access, config, resource, names, remarks, notes)
+        refusals = (_as_report(resource, verdict) for verdict in verdicts if verdict.kind == "refusal")
+        refusal = refusal or next(refusals, objection)
+        advice = (verdict for verdict in verdicts if verdict.kind in ("warning", "note"))
+        notes += (f"{verdict.sentence(resource.name)} {verdict.remedy}".rstrip() for verdict in advice)
+        effects = [verdict.text for verdict in verdicts if verdict.kind == "effect"]
+        notes += effect_notes(config, resource, remarks, effects)
         notes += probe_port_notes(config, config.resources.get(resource.id), resource)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
         notes.append(f"{without_outcome(refusal.message)} It is restored anyway.")
@@ -65,55 +74,80 @@ def with_changed_values(config: Config, update: Update) -> Config:
     return with_resources(config, changed) if changed else config
 
 
-def _opening_refusal(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
-    """Refuse a change that gives access to someone whom it does not name, or add a warning to ``notes``."""
-    for resource, _ in _changed_resources(config, update):
-        stored = config.resources[resource.id].private if resource.id in config.resources else {}
-        for opening in access.access_openings(resource.type, stored, resource.private):
-            if opening.refused:
-                return bad_property(f"resource {resource.name!r}", opening.name, opening.reason)
-            notes.append(f"Check {opening.name} of resource {resource.name!r}: {opening.reason}.")
-    return None
+def with_initial_values(access: ClusterAccess, config: Config, resource: Resource, given: Changes) -> Changes:
+    """Return the private properties of a new resource, with those that its type wants to store from the start."""
+    desired = replace(resource, private={name: value for name, value in given.items() if value is not None})
+    (answer,) = access.call_hook(config, HookCall(hook="initial_values", resources=(desired,)))
+    return {**given, **{name: value for name, value in answer.values.items() if given.get(name) in (None, "")}}
 
 
-def _first_objection(
+def verdict_notes(access: ClusterAccess, before: Config, after: Config) -> Iterator[str]:
+    """Yield what the types say about the changed properties of the resources in a configuration."""
+    for resource in (resource for resource in after.resources.values() if resource.instance_of is None):
+        stored = before.resources[resource.id].private if resource.id in before.resources else {}
+        names = [name for name, value in resource.private.items() if stored.get(name) != value]
+        call = HookCall(hook="check_change", resources=(resource,))
+        for verdict in access.call_hook(after, call)[0].verdicts if names else ():
+            if verdict.property in names:
+                yield verdict.sentence(resource.name)
+
+
+def _verdicts(
     access: ClusterAccess,
     config: Config,
-    update: Update,
+    resource: Resource,
+    names: tuple[str, ...],
+    remarks: Mapping[Remark, str],
     notes: list[str],
-    remarks: dict[ResourceId, dict[Remark, str]],
-) -> Report | None:
-    for resource, names in _changed_resources(config, update):
-        if (refusal := postgresql_refusal(config, resource, names)) is not None:
-            return refusal
+) -> Sequence[Verdict]:
+    """Return the result of the type's ``check_change``."""
+    given = {name: resource.private[name] for name in names if name in resource.private}
+    if check_kinds(replace(type_of(config, resource), extensible=True), given):
+        return ()  # ``apply`` will refuse them with a better message.
+    restarts = needs_restart(config, resource, remarks)
+    call = HookCall(hook="check_change", resources=(resource,), names=names, remarks=remarks, needs_restart=restarts)
+    (answer,) = access.call_hook(config, call)
+    if answer.error:
+        notes.append(f"The change of resource {resource.name!r} was not checked by its type: {answer.error}.")
+    return answer.verdicts
+
+
+def _as_report(resource: Resource, refusal: Verdict) -> Report:
+    report = bad_property(f"resource {resource.name!r}", refusal.property, refusal.text)
+    message = report.message if refusal.property else Message("{text} Nothing was changed.", text=refusal.text)
+    status = _STATUS_IN_USE if refusal.code.endswith("-in-use") else report.status
+    return Report(code=refusal.code, status=status, message=message)
+
+
+def _objection(
+    access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
+) -> tuple[Report | None, Mapping[Remark, str]]:
+    """Return the refusal of the type's ``check`` or ``check_config``, and the remarks of the latter."""
+    info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
     if not config.types:
-        return None  # Functional level 0: every node validates as release 0.1.0 did.
-    for resource, names in _changed_resources(config, update):
-        info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
-        if info is None or check_private(config, info, resource.private):
-            continue  # The values are incomplete, or ``apply`` will refuse them with a better message.
-        try:
-            problems = access.value_problems(info.name, complete_private(info, resource.private))
-        except ClusterError as error:
-            notes.append(f"The values of {owner} were not checked by their type: {error.message}.")
-            continue
-        problems, remarks[resource.id] = split_remarks(
-            problems or _server_problems(access, config, resource, names, notes)
-        )
-        if problems:
-            named = ", ".join(_wrong_names(names, problems))[:255]
-            reason = "; ".join(each.removeprefix(f"{named}: ") for each in problems)
-            return bad_property(owner, named, reason + _quoting_hint(info, resource, names))
-    return None
+        return None, {}  # Functional level 0: every node validates as release 0.1.0 did.
+    if info is None or check_private(config, info, resource.private):
+        return None, {}  # The values are incomplete, or ``apply`` will refuse them with a better message.
+    try:
+        problems = access.value_problems(info.name, complete_private(info, resource.private))
+    except ClusterError as error:
+        notes.append(f"The values of {owner} were not checked by their type: {error.message}.")
+        return None, {}
+    problems, remarks = split_remarks(problems or _server_problems(access, config, resource, names, notes))
+    if not problems:
+        return None, remarks
+    named = ", ".join(_wrong_names(info, names, problems))[:255]
+    reason = "; ".join(problem.removeprefix(f"{named}: ") for problem in problems)
+    return bad_property(owner, named, reason + _quoting_hint(info, resource, names)), remarks
 
 
-def _wrong_names(names: Sequence[str], problems: Sequence[str]) -> Sequence[str]:
+def _wrong_names(info: TypeDeclaration, names: Sequence[str], problems: Sequence[str]) -> Sequence[str]:
     """Return the properties with which the problems begin, or all given ones if a problem begins otherwise."""
     subjects = {re.split("[ :]", each, maxsplit=1)[0].casefold() for each in problems}
     if subjects <= {*map(str.casefold, names)}:
         return [name for name in names if name.casefold() in subjects]
-    # The cluster adds an agent's instance name by itself.
-    return [name for name in names if name != INSTANCE] or names
+    added = {known.name for known in info.private if known.state == "learned"}  # The administrator gave none of them.
+    return [name for name in names if name not in added] or names
 
 
 def _quoting_hint(info: TypeDeclaration, resource: Resource, names: tuple[str, ...]) -> str:
@@ -135,10 +169,9 @@ def _server_problems(
     if resource.group not in config.groups:
         return ()
     desired = with_resources(config, [resource])
-    if has_capability(config, resource, Capability.CHECKED_PER_NODE):
+    given = filter(None, map(type_of(config, resource).property_named, names))
+    if has_capability(config, resource, Capability.CHECKED_PER_NODE) or any(known.per_node for known in given):
         return _problems_everywhere(access, desired, resource, names, notes)
-    if resource.type == REPLICA_TYPE and any(name.casefold().startswith("tls") for name in names):
-        return _problems_everywhere(access, desired, resource, names, notes)  # Each node has its own certificate.
     node = checking_node(desired, resource, access.node_id())
     return () if node is None else _problems_on(access, desired, resource, node, names, notes)
 

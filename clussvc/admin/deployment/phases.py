@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc.admin.checks.property_mistakes import mistake_notes
+from clussvc.admin.checks.type_values import verdict_notes
 from clussvc.admin.deployment import comparison, omissions, revisions
 from clussvc.admin.deployment.preflight import preflight
 from clussvc.admin.deployment.target import NoSuchRevision, Target, early_changes, late_changes, target_of
@@ -69,6 +70,7 @@ class Phases:
             plans = comparison.plans_of(self._before, after, target)
             notes = [*comparison.notes_of(self._before, after, target, lists_resources=not self._source.resource)]
             notes += mistake_notes(self._before, after)
+            notes += verdict_notes(self._handler.access, self._before, after)
             if self._source.document is not None:
                 omissions.require_secrets(self._before, after, target.groups, plans)
                 document = {"groups": target.groups}

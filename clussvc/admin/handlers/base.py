@@ -35,7 +35,7 @@ import Pyro5.server
 import structlog
 
 from clussvc import api
-from clussvc.admin.checks.change_effects import mismatch_notes
+from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
 from clussvc.admin.checks.locks import deletion_refusal, deployment_refusal, lock_notes
 from clussvc.admin.checks.names import new_name, resolve_name
@@ -429,7 +429,7 @@ class Handler:
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.
                 refusal = refusal or single_claim_refusal(self.access, proposed, self.notes)
                 config = self.config
-                self.notes += mismatch_notes(config, with_changed_values(config, proposed))
+                self.notes += problem_notes(self.access, config, with_changed_values(config, proposed))
         if refusal is not None:
             return refusal
         return self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)

@@ -148,7 +148,7 @@ class GroupHandler(Handler):
     @makes(api.group.online)
     def online(self, name: str, to: str | None = None) -> Update:
         group, node = self.group(name), self.node(to) if to else None
-        if (refusal := busy_provider_refusal(self.config, group)) is not None:
+        if (refusal := busy_provider_refusal(self.config, group, self.access.view().type_problems)) is not None:
             raise Refused(refusal)
         if group.parallel and node is not None:
             found = instances.instance_on(self.config, group, node)

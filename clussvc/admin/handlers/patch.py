@@ -14,7 +14,6 @@ from clussvc.api.requests import plain
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.rules.patching import next_window, patch_report, window_obstacle, window_row
 from clussvc.diagnostics.validate.host.needs import node_needs
-from clussvc.diagnostics.validate.host.servers import SERVERS
 from clussvc.global_update.updates import StopNode, Update
 from clussvc.groups.patching import failures, moves
 from clussvc.groups.patching.checks import Obstacle, recovery_problem, service_obstacles
@@ -27,6 +26,7 @@ from clussvc.model.patching.settings import PatchSettings, patch_settings, shown
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import ResourceState
 from clussvc.resources.alternatives import without_spares
+from clussvc.resources.hooks.calls import CallHook
 
 if TYPE_CHECKING:
     from clussvc.api.results.patch import (
@@ -86,7 +86,7 @@ class PatchHandler(Handler):
             "pending": details and not chosen.command,
             "details": details,
         }
-        question["units"] = _server_units(config, order) if details else []
+        question["units"] = _server_units(self.access.call_hook, config, order) if details else []
         hosts = self.access.inquire(question, [node.name for node in order])
         rows = [self._planned(node, hosts[node.name], reboots=chosen.reboot != "never") for node in order]
         groups = _add_moves(config, order, rows) if details else {}
@@ -218,12 +218,12 @@ def _add_moves(config: Config, order: Sequence[Node], rows: Sequence[PlannedNode
     return {group: node for group, node in _owners(final).items() if group in moved}
 
 
-def _server_units(config: Config, nodes: Sequence[Node]) -> list[str]:
+def _server_units(call_hook: CallHook, config: Config, nodes: Sequence[Node]) -> list[str]:
     """Return the units that would start a clustered server outside the cluster. Validation checks the same ones."""
     units: set[str] = set()
     for node in nodes:
-        needs = node_needs(config, node, admin_port=0, watchdog="", self_fence=False)
-        units.update(needs.units, *(SERVERS[server].units for server in needs.servers))
+        needs = node_needs(config, node, call_hook)
+        units.update(needs.units, *(server.units for server in needs.servers.values()))
     return sorted(units)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -10,10 +9,7 @@ from clussvc import api
 from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
-from clussvc.admin.checks.network.addresses import address_notes, address_refusal
-from clussvc.admin.checks.network.network_names import name_notes, name_refusal
 from clussvc.admin.checks.network.port_rule_references import delete_update, rename_update
-from clussvc.admin.checks.ocf_identity import instance_refusal, with_instance
 from clussvc.admin.checks.promotion import (
     ban_refusal,
     force_refusal,
@@ -21,6 +17,7 @@ from clussvc.admin.checks.promotion import (
     possible_owners,
     with_best_placement,
 )
+from clussvc.admin.checks.type_values import with_initial_values
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
 from clussvc.admin.handlers.package import ask_job
 from clussvc.admin.handlers.support import jobs, resource_logs
@@ -44,7 +41,6 @@ from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.figures import METRICS_TOPIC, running_on
@@ -139,7 +135,6 @@ class ResourceHandler(Handler):
         def build(identifier: str) -> Update:
             # Use the final id: a resource created by an earlier attempt of this request is not a conflict.
             created = replace(blank, id=ResourceId(identifier))
-            self._check_addresses_and_names(created, private_values)
             return updates.CreateResource(
                 resource=ResourceId(identifier),
                 name=name,
@@ -147,7 +142,7 @@ class ResourceHandler(Handler):
                 group=group_id,
                 separate_monitor=separate_monitor,
                 common=common_values_,
-                private=with_instance(self.config, created, private_values),
+                private=with_initial_values(self.access, self.config, created, private_values),
             )
 
         return DeferredUpdate(build)
@@ -292,7 +287,6 @@ class ResourceHandler(Handler):
         marked = marked_names(self.config, resource)
         found = private_changes(f"resource {resource.name!r}", resource.private, info, assigned, reset, marked)
         changes = raise_if_refused(found)
-        self._check_addresses_and_names(resource, changes)
         self.notes += comma_notes(info, assigned)
         # A concurrent edit of the same list must not be overwritten.
         edited = filter(None, (list_of(info, name) for name in (*reset, *(one.name for one in assigned))))
@@ -326,16 +320,3 @@ class ResourceHandler(Handler):
     @answers(api.resource.job)
     def job(self, node: str, job_id: str, stop: bool = False) -> Plain:
         return ask_job(self, node, job_id, stop=stop)
-
-    def _check_addresses_and_names(self, resource: Resource, changes: Mapping[str, PropertyValue | None]) -> None:
-        """Refuse an address, name or agent identity that conflicts with the configuration."""
-        if (taken := instance_refusal(self.config, resource, changes)) is not None:
-            raise Refused(taken)
-        if not {"Address", "SubnetMask", "PrefixLength", "Network", "Name", "Aliases"} & {*changes}:
-            return
-        wanted = {name: value for name, value in {**resource.private, **changes}.items() if value is not None}
-        desired = replace(resource, private=wanted)
-        refusal = address_refusal(self.config, desired) or name_refusal(self.config, desired)
-        if refusal is not None:
-            raise Refused(refusal)
-        self.notes += address_notes(self.config, desired) + name_notes(desired)

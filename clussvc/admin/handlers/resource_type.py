@@ -66,6 +66,8 @@ class ResourceTypeHandler(Handler):
         name, type = (resolve_alias(each, real_names) for each in (name, type))
         wanted = (type or name).casefold()
         found = next((each for each in installed if each.name.casefold() == wanted), None)
+        if found is None and (fault := self.access.type_faults().get(wanted)):
+            raise Refused(type_refused(type or name, f"on this node it {fault.reason}; {fault.remedy}"))
         if found is None:
             names = ", ".join(each.name for each in installed if each.package) or "none"
             reason = (

@@ -43,7 +43,7 @@ from clussvc.resources import check_policy
 from clussvc.resources.alternatives import is_idle, is_subnet_missing, permits_group, without_spares
 from clussvc.resources.checkpoints import unsaved_warnings
 from clussvc.resources.dependency import is_blocked_by
-from clussvc.resources.known_types import find_type
+from clussvc.resources.known_types import find_type, is_type_missing
 
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
@@ -450,7 +450,8 @@ def _is_standby(snapshot: Snapshot, node: Node, resource: Resource) -> bool:
     """Return whether a resource that should be online may need the node, and has not failed there already."""
     has_failed = any(failure.node == node.id and not failure.recovered for failure in resource.failures)
     is_owner = snapshot.config.groups[resource.group].owned == node.id
-    return is_current(snapshot.view) and node.up and resource.persistent_state and not (is_owner or has_failed)
+    is_reported = has_failed or is_type_missing(snapshot.config, node.id, resource)
+    return is_current(snapshot.view) and node.up and resource.persistent_state and not (is_owner or is_reported)
 
 
 def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequence[str]) -> Problem:

@@ -13,11 +13,9 @@ from typing import Final
 
 from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.diagnostics.observed import is_current
-from clussvc.diagnostics.rules.database_operations import unfinished_operations
 from clussvc.diagnostics.rules.link_problems import running_outside
 from clussvc.diagnostics.rules.patching import patch_advice
-from clussvc.diagnostics.rules.primary_address import address_mismatches, unapplied_address
-from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, restart_advice
+from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.groups.promotion import lacking_data, not_a_candidate
@@ -33,6 +31,8 @@ from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
+from clussvc.resources.hooks.problems import REPLICATE
+from clussvc.resources.hooks.views import restart_advice
 from clussvc.resources.known_types import find_type
 from clussvc.resources.replicas.exclusions import exclusions, missing_strict_replicas, node_options
 from clussvc.resources.replicas.sync_set import is_spare
@@ -218,12 +218,8 @@ def replication_problems(situation: Snapshot) -> Iterator[Problem]:
     config = situation.config
     if not is_current(situation.view):
         return
-    yield from _address_problems(config)
     for service in replications(config):
         is_online = service.primary.state is ResourceState.ONLINE
-        if service.is_postgresql:
-            group = config.groups[service.primary.group].name
-            yield from unfinished_operations(config, group, service.properties, is_online=is_online)
         if not is_online or service.is_standby_cluster:
             continue
         yield from _blocked_commits(config, service)
@@ -288,34 +284,10 @@ def _disconnected_exclusions(situation: Snapshot, service: Replication) -> Itera
             )
 
 
-def _address_problems(config: Config) -> Iterator[Problem]:
-    """Report a wrong LeaderAddress, also while replication still works or the database is offline."""
-    for each in address_mismatches(config):
-        group, step = config.groups[each.primary.group], f"Make the addresses equal: {each.remedy}"
-        if each.address.awaits_restart_for("Address"):
-            step = restart_advice(f"{step}. Then apply the address:", config, each.address)
-        yield Problem(
-            code="primary-address-mismatch",
-            health=Health.DEGRADED,
-            kind="resource",
-            object=each.primary.name,
-            group=group.name,
-            summary=f"{group.name} and its replicas disagree on the address of the primary",
-            cause=each.cause,
-            next_step=step,
-        )
-
-
-def _wrong_address(config: Config, service: Replication) -> tuple[str, str] | None:
-    """Return the cause and the next step if the replicas connect to an address that the primary does not have."""
-    mismatch = next((each for each in address_mismatches(config) if each.primary.id == service.primary.id), None)
-    unapplied = unapplied_address(config, service.primary)
-    if mismatch is not None and unapplied is None:
-        return mismatch.cause, f"Make the addresses equal: {mismatch.remedy}"
-    if mismatch is None and unapplied is not None:
-        cause = f"the replicas connect to the new Address of {unapplied.name}, which still runs with the previous one"
-        return cause, restart_advice("Apply the address:", config, unapplied)
-    return None
+def _stopped_by(snapshot: Snapshot, service: Replication) -> Problem | None:
+    """Return what the type has found that keeps all replicas from replicating."""
+    problems = (problem for problem in snapshot.view.type_problems if problem.operation == REPLICATE)
+    return next((problem for problem in problems if problem.object == service.primary.name), None)
 
 
 def _is_behind(replica: Replica) -> bool:
@@ -396,8 +368,8 @@ def _cause(situation: Snapshot, service: Replication, replica: Replica) -> str:
     if replica.in_sync is None:
         broken = _data_problem(config, service.primary, replica.node)
         return broken or not_a_candidate(config, service.primary, replica.node.id) or ""
-    if wrong := _wrong_address(config, service):
-        return wrong[0]
+    if problem := _stopped_by(situation, service):
+        return problem.cause
     return f"the replica on {node} {replica.status or NOT_STREAMING}"
 
 
@@ -417,8 +389,8 @@ def _next_step(situation: Snapshot, service: Replication, replica: Replica) -> s
             return advice(f"Fix the cause on {node}, then run:", "group start", group=group)
     if resource is None or replica.role != REPLICA:
         return advice(f"See what the replica on {node} is waiting for:", "explain", name=service.group.name)
-    if wrong := _wrong_address(config, service):
-        return wrong[1]
+    if problem := _stopped_by(situation, service):
+        return problem.next_step
     return advice(
         f"If it does not catch up, check {_channel(config, service, node)}, and the server and the disk of {node}, or"
         " restart the replica:",

@@ -17,6 +17,7 @@ from clussvc.diagnostics.rules import (
     operation_problems,
     patching,
     replication,
+    type_problems,
 )
 from clussvc.diagnostics.snapshot import Rule, Snapshot
 from clussvc.model.problems import Problem
@@ -31,10 +32,12 @@ RULES: Final[tuple[Rule, ...]] = (
     node_problems.node_problems,
     node_problems.quorum_device_problems,
     fencing_problems.fencing_problems,
+    type_problems.unusable_types,
     group_problems.availability_problems,
     group_problems.suspension_problems,
     client_networks.client_network_problems,
     node_problems.network_problems,
+    type_problems.reported_problems,
     replication.replication_problems,
     load_balancing.farm_problems,
     constraint_problems.constraint_problems,

@@ -13,7 +13,7 @@ from clussvc.diagnostics.validate.host.link_timers import link_timer_findings
 from clussvc.diagnostics.validate.host.report import host_findings
 from clussvc.diagnostics.validate.network_paths import path_findings
 from clussvc.diagnostics.validate.nlb_findings import farm_findings
-from clussvc.diagnostics.validate.resource_findings import property_findings
+from clussvc.diagnostics.validate.resource_findings import property_findings, verdict_findings
 from clussvc.diagnostics.validate.rows import worst_first
 from clussvc.diagnostics.validate.suspension_findings import suspension_findings
 from clussvc.diagnostics.validate.switchovers import switchover_findings
@@ -55,7 +55,7 @@ def _check_groups(snapshot: Snapshot) -> Iterator[Problem]:
     yield from property_findings(config, probes.groups)
     yield from switchover_findings(config, probes.groups)
     yield from claim_findings(config, probes)
-    yield from probes.addresses
+    yield from verdict_findings(config, probes.verdicts)
     yield from suspension_findings(config, probes.groups, probes.suspension)
     for resource, statuses in probes.farms.items():
         if resource in config.resources:

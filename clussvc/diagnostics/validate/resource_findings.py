@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 
 from clussvc.diagnostics.snapshot import about_resource
-from clussvc.diagnostics.validate.share_overlaps import overlap_findings, state_findings
-from clussvc.global_update.instances import replicas_of
-from clussvc.model.config import Config, Resource
-from clussvc.model.ids import GroupId
+from clussvc.model.config import Config
+from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.properties import kind_of
-from clussvc.model.resources.ocf_agents import OCF_TYPE, needs_leadership, notification_problem
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.known_settings import PropertyOwner
+from clussvc.resources.hooks.calls import Answer
+from clussvc.resources.hooks.problems import HOOK_FAILED
 from clussvc.resources.mistakes import mistakes_of
 
 
@@ -26,28 +24,40 @@ def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Itera
         owners += [config, *config.nodes.values(), *config.all_networks]
     for owner in owners:
         for mistake in mistakes_of(config, owner):
-            text = f"Property {mistake.name} of {kind_of(owner)} {owner.name}"
-            unset = ("config", "unset") if owner is config else (kind_of(owner), "unset", owner.name)
-            remedy = f"Correct it, or remove it: {command(*unset, mistake.name, '--private')}"
-            private = mistake.name.casefold() in map(str.casefold, owner.private)
+            text, remedy = _heading(owner, mistake.name), _unset_remedy(owner, mistake.name)
             level = Level.FAIL if mistake.certain else Level.WARNING
             subject = Subject("configuration", kind_of(owner), owner.name)
-            yield subject.result(level, "property-mistake", text, remedy if private else "", cause=mistake.reason)
-    yield from _of_agents(config, [each for each in owners if isinstance(each, Resource) and each.type == OCF_TYPE])
-    yield from overlap_findings(config, [each for each in owners if isinstance(each, Resource)])
-    yield from state_findings(config, [each for each in owners if isinstance(each, Resource)])
+            yield subject.result(level, "property-mistake", text, remedy, cause=mistake.reason)
 
 
-def _of_agents(config: Config, agents: Collection[Resource]) -> Iterator[Problem]:
-    """Report OCF agents that cannot replicate as they are configured."""
-    promoted = {one.instance_of for each in config.resources.values() if agents for one in replicas_of(config, each)}
-    for resource in agents:
-        name, subject = resource.name, about_resource(config, resource, "configuration")
-        if problem := notification_problem(resource.private):
-            yield subject.failure("agent-unsupported", name, "", cause=problem)
-        if needs_leadership(resource.private) and resource.id not in promoted:
-            remedy = (
-                "Keep it in a parallel group, and add a Leadership to an ordinary group: "
-                f"cluster resource create NAME --group GROUP --type Leadership Of={shlex.quote(name)}"
+def verdict_findings(config: Config, answers: Mapping[ResourceId, Answer]) -> Iterator[Problem]:
+    """Yield what the types say about the stored values of these resources. What two of them say is reported once."""
+    reported = set()
+    for key, answer in answers.items():
+        resource = config.resources[key]
+        subject = about_resource(config, resource, "configuration")
+        if answer.error:
+            summary = f"The type {resource.type} did not check {resource.name}"
+            yield subject.warning(
+                HOOK_FAILED, summary, "Install a version of its package that works.", cause=answer.error
             )
-            yield subject.warning("no-leadership", f"{name} cannot start, because no Leadership promotes it", remedy)
+        for verdict in answer.verdicts:
+            level = Level.FAIL if verdict.kind == "refusal" else Level.WARNING
+            if verdict.property:
+                code = "property-mistake" if verdict.code == "bad-property" else verdict.code
+                summary, remedy = _heading(resource, verdict.property), _unset_remedy(resource, verdict.property)
+                yield subject.result(level, code, summary, remedy, cause=verdict.text)
+            elif verdict not in reported:
+                reported.add(verdict)
+                yield subject.result(level, verdict.code, verdict.text, verdict.remedy)
+
+
+def _heading(owner: PropertyOwner, name: str) -> str:
+    return f"Property {name} of {kind_of(owner)} {owner.name}"
+
+
+def _unset_remedy(owner: PropertyOwner, name: str) -> str:
+    if name.casefold() not in map(str.casefold, owner.private):
+        return ""
+    unset = ("config", "unset") if isinstance(owner, Config) else (kind_of(owner), "unset", owner.name)
+    return f"Correct it, or remove it: {command(*unset, name, '--private')}"

@@ -160,6 +160,10 @@ def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
     if isinstance(node, Report):
         return node
     missing = tuple(sorted({name.casefold() for name in update.types} & config.types.keys()))
+    faults = {name: fault for name, fault in update.faults.items() if name in config.types}
+    if faults != node.type_faults:
+        node = replace(node, type_faults=faults)
+        config = with_node(config, node)
     if missing == node.lacking:
         return Accepted(config=config)
     names = ", ".join(config.types[name].name for name in missing)

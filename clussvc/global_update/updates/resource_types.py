@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.tags import tagged
 
 
@@ -46,6 +46,7 @@ class ReportMissingTypes:
 
     node: NodeId
     types: tuple[str, ...]
+    faults: Mapping[str, TypeFault] = field(default_factory=dict)
 
 
 @tagged("ReportUnready")

@@ -17,12 +17,12 @@ from clussvc.model.resources.failures import IGNORED_FAILURE, WAITING_FOR, root_
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
 from clussvc.nlb.balancers import (
-    MASTER_REMEDY,
     has_balancer,
     master_problem,
     outdated_settings,
     team_members,
 )
+from clussvc.nlb.config.properties import MASTER_REMEDY
 from clussvc.nlb.farm_state import Farm, FarmHost, farms
 from clussvc.resources.alternatives import without_spares
 from clussvc.resources.check_policy import is_check

@@ -6,11 +6,8 @@ searched for in the directories of all distributions, because third-party packag
 
 from __future__ import annotations
 
-import os
 import platform
 import re
-import shutil
-import subprocess
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
@@ -18,7 +15,6 @@ from pathlib import Path
 from typing import Final
 
 ROOT: Final = Path("/")
-VERSION_TIMEOUT_S: Final = 5.0
 
 
 class Family(Enum):
@@ -84,10 +80,6 @@ _USERS: Final[Mapping[str, tuple[str, str, str]]] = {
     "www-data": ("apache", "apache", "wwwrun"),
 }
 _INSTALLERS: Final = ("dnf install", "dnf install", "zypper install")
-_RABBITMQ_DIRECTORIES: Final = ("usr/lib/rabbitmq/bin", "usr/lib64/rabbitmq/bin", "usr/lib64/rabbitmq/lib/*/sbin")
-"""The last pattern is SUSE's layout, whose path contains the version."""
-_POSTGRESQL_PREFIXES: Final = ("usr/lib/postgresql/", "usr/pgsql-", "usr/lib/postgresql")
-"""Followed by the major version and /bin: the layouts of Debian, of the PostgreSQL project's RPMs, and of SUSE."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,11 +94,9 @@ class Distribution:
 
     def package(self, name: str) -> str:
         """Translate the name of a Debian package. If it takes several packages, they are separated by spaces."""
-        if self.family in _COLUMNS and (versioned := re.fullmatch(r"postgresql-([\d.]+)", name)):
-            return self._postgresql_package(versioned[1])
         if self.family is Family.UBUNTU and name in _AGENTS:
             return f"{name}-base {name}-extra"
-        if self.family is Family.SUSE and name == "fence-agents" and self._release < (16,):
+        if self.family is Family.SUSE and name == "fence-agents" and self.release < (16,):
             return name
         if self.family is Family.SUSE and name == "qemu-system" and platform.machine() in _SUSE_EMULATORS:
             return f"qemu {_SUSE_EMULATORS[platform.machine()]}"
@@ -116,7 +106,7 @@ class Distribution:
         """Translate a Debian package for a message, and name its repository if that is not enabled by default."""
         text, repository = " and ".join(self.package(name).split()), ""
         if self.family is Family.RHEL:
-            repository = "EPEL" if text == "kea" and self._release < (10,) else _RHEL_REPOSITORIES.get(name, "")
+            repository = "EPEL" if text == "kea" and self.release < (10,) else _RHEL_REPOSITORIES.get(name, "")
         elif name in _AGENTS and self.name.startswith("SUSE Linux Enterprise"):
             repository = "the High Availability extension"
         return f"{text} (from {repository})" if repository else text
@@ -134,52 +124,13 @@ class Distribution:
         """Translate the name of a system user of Debian."""
         return self._translate(_USERS, name)
 
-    def qemu(self) -> str:
-        """Return the QEMU program for this machine's architecture. RHEL keeps it outside PATH."""
-        usual, of_rhel = f"qemu-system-{platform.machine()}", self.root / "usr/libexec/qemu-kvm"
-        if not shutil.which(usual) and (self.family is Family.RHEL or of_rhel.exists()):
-            return str(of_rhel)
-        return usual
-
-    def qemu_panic_device(self) -> str:
-        """Return the device through which a guest reports a crash. RHEL builds only the ISA variant for x86-64."""
-        return "pvpanic" if self.qemu().endswith("/qemu-kvm") and platform.machine() == "x86_64" else "pvpanic-pci"
-
-    def rabbitmq_directory(self) -> Path:
-        """Return the directory of RabbitMQ's programs. The wrappers in /usr/sbin are only for the machine's broker."""
-        servers = (server for each in _RABBITMQ_DIRECTORIES for server in self.root.glob(f"{each}/rabbitmq-server"))
-        return next((server.parent for server in servers), self.root / _RABBITMQ_DIRECTORIES[0])
-
-    def postgresql_directories(self) -> dict[str, Path]:
-        """Return the program directories of the installed PostgreSQL servers by major version, oldest first."""
-        found: dict[str, Path] = {}
-        for prefix in _POSTGRESQL_PREFIXES:
-            for server in self.root.glob(f"{prefix}[0-9]*/bin/postgres"):
-                if version := re.search(r"\d+(\.\d+)?$", server.parents[1].name):
-                    found.setdefault(version[0], server.parent)
-        # The packages of RHEL and Fedora install one version, in /usr/bin.
-        if on_path := shutil.which("postgres"):
-            server = Path(on_path).resolve()
-            if server.parent not in [each.resolve() for each in found.values()] and (major := _major_version(server)):
-                found.setdefault(major, server.parent)
-        return dict(sorted(found.items(), key=lambda each: [int(part) for part in each[0].split(".")]))
-
     @property
-    def _release(self) -> tuple[int, ...]:
+    def release(self) -> tuple[int, ...]:
+        """The numbers of the version."""
         return tuple(int(part) for part in re.findall(r"\d+", self.version))
 
-    def _postgresql_package(self, major: str) -> str:
-        # RHEL 9 ships version 13 as a plain package, and these versions as module streams. The PostgreSQL project's
-        # RPMs have the same names as those of the other distributions.
-        if self.family is Family.RHEL and self._release[:1] == (9,) and not any(self.root.glob("usr/pgsql-*")):
-            if major == "13":
-                return "postgresql-server"
-            if major in ("15", "16", "18"):
-                return f"@postgresql:{major}/server"
-        return f"postgresql{major.replace('.', '')}-server"
-
     def _translate(self, table: Mapping[str, tuple[str, str, str]], name: str) -> str:
-        if name == "redis-server" and self.family in _VALKEY_SINCE and self._release >= _VALKEY_SINCE[self.family]:
+        if name == "redis-server" and self.family in _VALKEY_SINCE and self.release >= _VALKEY_SINCE[self.family]:
             name = "valkey-server"
         return table[name][_COLUMNS.index(self.family)] if name in table and self.family in _COLUMNS else name
 
@@ -198,9 +149,13 @@ def detect(root: Path | None = None) -> Distribution:
     )
 
 
-def package_hint(name: str) -> str:
-    """Return what to install on this machine in place of the Debian package ``name``, for use in a message."""
-    return detect().package_hint(name)
+def package_hint(name: str, *, rhel: str = "", suse: str = "") -> str:
+    """Return what to install on this machine in place of the Debian package ``name``, for use in a message.
+
+    ``rhel``, which includes Fedora, and ``suse`` are its names there, for a package that this module does not know.
+    """
+    host = detect()
+    return {Family.RHEL: rhel, Family.FEDORA: rhel, Family.SUSE: suse}.get(host.family) or host.package_hint(name)
 
 
 def _os_release(root: Path) -> dict[str, str]:
@@ -211,22 +166,3 @@ def _os_release(root: Path) -> dict[str, str]:
             continue
         return {name: value.strip().strip("\"'") for name, value in re.findall(r"^(\w+)=(.*)$", text, re.MULTILINE)}
     return {}
-
-
-_versions: Final[dict[tuple[Path, int], str]] = {}
-"""The major versions of PostgreSQL servers by path and time of installation, so that health checks do not run them."""
-
-
-def _major_version(server: Path) -> str:
-    """Return the major version of a PostgreSQL server, or an empty string if it cannot be run."""
-    try:
-        key = (server, os.stat(server).st_ctime_ns)
-        if key not in _versions:
-            done = subprocess.run(
-                [server, "--version"], capture_output=True, text=True, timeout=VERSION_TIMEOUT_S, check=True
-            )
-            found = re.search(r"\(PostgreSQL\) (9\.\d|\d+)", done.stdout)
-            _versions[key] = found[1] if found else ""
-    except (OSError, subprocess.SubprocessError):
-        return ""
-    return _versions[key]

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import shutil
+from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from clussvc.diagnostics.validate.host.facts import Confinement, HostFacts, Needs, Platform, Restarts, Unit
@@ -27,8 +28,16 @@ def inspect_host(host: HostReader, needs: Needs, *, generation_id: bool) -> Host
             firewall=firewall.result(),
             interfaces=interfaces.result(),
             platform=platform.result(),
+            missing_programs=tuple(program for program in needs.packages if not shutil.which(program)),
+            kernel_settings=read_kernel_settings(host, needs.kernel_settings),
             failures=tuple(sorted(host.failures)),
         )
+
+
+def read_kernel_settings(host: HostReader, names: Iterable[str]) -> dict[str, int]:
+    """Return those of the settings that exist and are numbers, by their names for sysctl."""
+    texts = {name: host.text(f"/proc/sys/{name.replace('.', '/')}").strip() for name in names}
+    return {name: int(text) for name, text in texts.items() if text.isdecimal()}
 
 
 def read_units(host: HostReader, names: Sequence[str]) -> dict[str, Unit] | None:

@@ -66,6 +66,8 @@ class PropertyInfo:
     state: State = ""
     level: int = 0
     """The functional level from which every node knows the property. It is refused below that level."""
+    per_node: bool = False
+    """It names something that each node has for itself, so ``check_config`` checks a change on every node."""
     syntax: Syntax = ""
     item_start: str = ""
     """For a list, a regular expression for the start of an item. Other text after a comma continues the last item."""
@@ -237,6 +239,16 @@ class RegisteredType:
         }
         changed: dict[str, Any] = {name: value for name, value in overrides.items() if value is not None}
         return replace(self.declaration, **changed) if changed else self.declaration
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TypeFault:
+    """What is wrong with a type on one node."""
+
+    reason: str
+    """A predicate of the type, such as ``cannot be loaded: ...``."""
+    remedy: str
+    """What to do on that node, as a clause."""
 
 
 def stands_for(info: TypeDeclaration, wanted: str) -> bool:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 SECURITY: Final = "Security"
@@ -12,26 +11,6 @@ SECURITY: Final = "Security"
 _RIGHTS: Final = ("R", "C", "F")
 """From least to most."""
 _SHORTEST_SUBNET: Final = 8
-
-
-@dataclass(frozen=True, slots=True)
-class Opening:
-    """A way in which the change of a property admits someone whom it does not name."""
-
-    name: str
-    reason: str
-    """Who gains access, and the remedy."""
-    refused: bool = True
-    """False if it only gets a warning, because the same change is the normal way to lift a restriction."""
-
-
-def lifted_restriction(name: str, effect: str, *, adds_entries: bool) -> Opening:
-    """Describe a list that leaves out a restricting entry.
-
-    Only removing it is deliberate. Whoever adds other entries may not know that the new list replaces the old one.
-    """
-    remedy = ", or remove them in a change that adds nothing" if adds_entries else ""
-    return Opening(name, f"{effect}; repeat the entries to keep{remedy}", refused=adds_entries)
 
 
 class _Entry(NamedTuple):

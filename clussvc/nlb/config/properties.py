@@ -178,6 +178,7 @@ _INITIAL = {
     HostState.SUSPENDED: HostAdminState.SUSPENDED,
 }
 
+MASTER_REMEDY: Final = "Set Master=1 on exactly one of its members."
 _ADAPTER = re.compile(r"[^\s/]{1,15}")
 
 

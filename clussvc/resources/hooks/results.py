@@ -20,10 +20,17 @@ class Verdict:
     remedy: str = ""
     code: str = "bad-property"
 
+    def sentence(self, resource_name: str) -> str:
+        """Return the text as a whole sentence, without the remedy."""
+        if not self.property:
+            return self.text
+        return f"Property {self.property} of resource {resource_name!r}: {self.text}."
+
     @classmethod
     def refusal(cls, name: str, reason: str, *, code: str = "bad-property") -> Verdict:
         """Refuse the change, or fail validation. ``reason`` has the problem of that property and the remedy, as
-        clauses without a full stop. A ``code`` that ends in ``-in-use`` gives the exit status of a taken address.
+        clauses without a full stop, or as sentences if ``name`` is empty. A ``code`` that ends in ``-in-use`` gives the
+        exit status of a taken address.
         """
         return cls(kind="refusal", property=name, text=reason, code=code)
 
@@ -33,9 +40,9 @@ class Verdict:
         return cls(kind="warning", property=name, text=reason)
 
     @classmethod
-    def warning(cls, sentence: str, remedy: str = "") -> Verdict:
-        """Warn of something that is not about one property. Both arguments are whole sentences."""
-        return cls(kind="warning", text=sentence, remedy=remedy)
+    def warning(cls, sentence: str, remedy: str = "", *, code: str = "type-warning") -> Verdict:
+        """Warn of something that is not about one property. The texts are whole sentences."""
+        return cls(kind="warning", text=sentence, remedy=remedy, code=code)
 
     @classmethod
     def note(cls, sentence: str) -> Verdict:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from ipaddress import IPv4Network, IPv6Network
 from typing import TYPE_CHECKING
 
@@ -43,9 +43,11 @@ class ClusterView:
     """The cluster around a resource. A resource of a parallel group appears once, and not once for each instance."""
 
     def __init__(self, config: Config) -> None:
-        from clussvc.resources.known_types import known_types
+        from clussvc.resources.known_types import find_type, known_types
 
         self._config, self._types = config, known_types(config)
+        self._find_type = partial(find_type, config)
+        self._substitutes: dict[str, set[str]] = {}
 
     @property
     def level(self) -> int:
@@ -63,6 +65,10 @@ class ClusterView:
         from clussvc.membership.connectivity import subnets
 
         return tuple(frozenset(subnets(self._config, network)) for network in self._config.all_networks)
+
+    def node(self, name: str) -> NodeView:
+        """Return the member with this case-insensitive name. Raises KeyError."""
+        return {node.name.casefold(): node for node in self.nodes}[name.casefold()]
 
     def resource(self, name: str) -> ResourceView | None:
         """Return the resource with this case-insensitive name."""
@@ -88,8 +94,10 @@ class ClusterView:
 
     def _standing_for(self, type_name: str) -> set[str]:
         """Return the names of the types that have this name or stand for it; all for an empty name."""
-        wanted = resolve_alias(type_name, self._types)
-        return {known.name for known in self._types.values() if not wanted or stands_for(known.declaration, wanted)}
+        if type_name not in self._substitutes:
+            wanted, infos = resolve_alias(type_name, self._types), filter(None, map(self._find_type, self._types))
+            self._substitutes[type_name] = {info.name for info in infos if not wanted or stands_for(info, wanted)}
+        return self._substitutes[type_name]
 
 
 class ResourceView:
@@ -99,8 +107,7 @@ class ResourceView:
         self.cluster = cluster
         self.id, self.name, self.type = resource.id, resource.name, resource.type
         self._config, self._resource = cluster._config, resource
-        known = cluster._types.get(resource.type.casefold())
-        self._info = known.declaration if known else None
+        self._info = cluster._find_type(resource.type)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, ResourceView) and other.id == self.id
@@ -244,6 +251,10 @@ class Change:
         """The properties that get another value than before, counting defaults."""
         old, new = self.old.values if self.old else {}, self.new.values
         return [name for name in {**old, **new} if old.get(name) != new.get(name)]
+
+    def concerns(self, *names: str) -> bool:
+        """Return whether one of these properties is being set or validated."""
+        return self.is_validation or self.sets(*names)
 
     def sets(self, *names: str) -> bool:
         """Return whether one of these properties is being set or removed, also if that leaves it as it is."""

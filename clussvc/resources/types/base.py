@@ -51,7 +51,6 @@ from clussvc.model.monitor_messages import LiveMigration, PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
-from clussvc.model.security.access_lists import Opening
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.hooks.results import HostNeeds, ResourceProblem, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
@@ -99,7 +98,7 @@ class ResourceType(ABC):
     """Properties whose stored values cannot make a node unready. Subclasses do not inherit it."""
 
     checker_ignores: ClassVar[frozenset[str]] = frozenset()
-    """For built-in types: properties whose stored values cannot fail ``check_config`` where the resource is offline."""
+    """Properties whose stored values cannot fail ``check_config`` where the resource is offline. Not inherited."""
 
     stop_during_start: Literal["signal", "offline", "finish"] = "signal"
     """How a planned stop treats an unfinished ``online``, which may change the value as it proceeds. ``signal`` aborts
@@ -349,15 +348,6 @@ class ResourceType(ABC):
         return HostNeeds()
 
     @classmethod
-    def access_openings(cls, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]) -> Sequence[Opening]:
-        """Return the ways in which a change would admit someone whom it does not name.
-
-        Both arguments have only the properties that are set, and ``old`` is empty for a new resource. May raise
-        ValueError for values that ``check`` refuses. Called only for built-in types.
-        """
-        return ()
-
-    @classmethod
     def claims(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Return what only this resource may use, each as ``KIND:VALUE``. The default follows ``claimed``."""
         return [f"{kind}:{values[name]}" for name, kind in cls.claimed.items() if values.get(name)]
@@ -404,7 +394,7 @@ class ResourceType(ABC):
 
     @classmethod
     def node_warnings(cls, values: Mapping[str, PropertyValue]) -> Sequence[tuple[str, str]]:
-        """Return pairs of a warning about this node and its remedy. Validation calls this for built-in types."""
+        """Return pairs of a warning about this node and its remedy. Called in validation on each possible owner."""
         return ()
 
     @classmethod  # noqa: B027 -- optional
@@ -413,13 +403,13 @@ class ResourceType(ABC):
     ) -> None:
         """Keep the machine from starting these resources by itself, and remove the guards of all others.
 
-        The service calls this for built-in types, periodically and after changes, with the resources that this node may
-        own. ``node`` is its data directory, which distinguishes the nodes of one machine.
+        Called periodically and after changes, with the resources that this node may own, and with none when it is
+        cleaned up. ``node`` is its data directory, which distinguishes the nodes of one machine.
         """
 
     @classmethod
     def external_log(cls, values: Mapping[str, PropertyValue]) -> ExternalLog | None:
-        """Return where the service logs on this node, if not to standard output. Called only for built-in types."""
+        """Return where the service logs on this node, if not to standard output."""
         return None
 
     @classmethod
@@ -432,6 +422,7 @@ class ResourceType(ABC):
         """Do the part of ``clean`` that stops attracting clients, without waiting for a lock or a disk.
 
         The service calls this for built-in types that set ``suspends_first``, while their failed monitor is frozen.
+        It has milliseconds then: too little to start a process, outside of which the code of packages never runs.
         """
         cls.clean(record)
 
@@ -440,6 +431,7 @@ class ResourceType(ABC):
         """Return the cgroups to kill, besides the resource's processes, to make an undo record's changes harmless.
 
         None means that only ``clean`` does that. The service calls this for built-in types when a monitor has failed.
+        Like ``remove_addresses``, it is too urgent for the types of packages. A new monitor calls their ``clean``.
         """
         return None
 

@@ -10,18 +10,19 @@ import contextlib
 import importlib
 import inspect
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from importlib.metadata import EntryPoint, entry_points
 from typing import Any, Final
 
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.resource_type import TypeDeclaration, declaration_problem
-from clussvc.model.security.access_lists import Opening
+from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, declaration_problem
+from clussvc.plugin import API_VERSION
 from clussvc.resources.type_info import declaration_of
 from clussvc.resources.types.base import Resource, ResourceType
 
 ENTRY_POINT_GROUP: Final = "clussvc.resource_types"
+FAULT_LENGTH_MAX: Final = 500
 BUILT_IN: Final[Mapping[str, tuple[str, int]]] = {
     "BGP Route": ("network.bgp.route:BgpRoute", 1),
     "BGP Speaker": ("network.bgp.speaker:BgpSpeaker", 1),
@@ -72,23 +73,45 @@ WITH_START_GUARDS: Final = ("Generic Service",)
 _BY_FOLDED_NAME: Final = {name.casefold(): entry for name, entry in BUILT_IN.items()}
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageType:
+    """What the service knows about the type of a package without importing it."""
+
+    declaration: TypeDeclaration
+    methods: frozenset[str]
+    """The members of the base class that it overrides."""
+    checker_ignores: frozenset[str]
+
+
+class BrokenType(ClusterError):
+    """A type that is installed but cannot be used."""
+
+    def __init__(self, name: str, reason: str, remedy: str = "install a version of its package that works") -> None:
+        self.fault = TypeFault(reason=reason[:FAULT_LENGTH_MAX], remedy=remedy)
+        super().__init__("type-broken", f"the resource type {name!r} {self.fault.reason}; {remedy}")
+
+
 class TypeCatalogue:
     """Finds types by name and creates their instances for the resource monitor."""
+
+    def __init__(self) -> None:
+        self._loaded: dict[str, type[ResourceType]] = {}
+        """The types of packages. Their resources must stay stoppable if the package is removed or replaced."""
 
     def find(self, name: str) -> type[ResourceType]:
         """Return the class of a type by name or alias. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
         try:
-            found = built_in_type(name)
+            found = built_in_type(name) or self._loaded.get(name.casefold())
             if found is not None:
                 return found
-            for point in _points():
-                if point.name.casefold() == name.casefold():
-                    return _checked(name, point.load())
+            if points := package_points().get(name.casefold()):
+                found = self._loaded[name.casefold()] = _load_from_package(points)
+                return found
             if (found := built_in_type(resolve_alias(name))) is not None:
                 return found
-        except ClusterError:
+        except BrokenType:
             raise
-        except Exception as error:
+        except (Exception, SystemExit) as error:
             raise _broken(name, error) from error
         raise ClusterError(
             "type-not-installed",
@@ -127,42 +150,45 @@ def is_built_in_name(name: str) -> bool:
     return name.casefold() in _BY_FOLDED_NAME
 
 
+def package_points() -> dict[str, list[EntryPoint]]:
+    """Return the entry points of installed packages by the case-folded name of their type. Nothing is imported."""
+    points: dict[str, list[EntryPoint]] = {}
+    for point in _points():
+        points.setdefault(point.name.casefold(), []).append(point)
+    return points
+
+
+def package_type(points: Sequence[EntryPoint]) -> PackageType:
+    """Import the type that these entry points offer under one name, and describe it. Raises BrokenType."""
+    of_type = _load_from_package(points)
+    return PackageType(
+        declaration=declaration_of(of_type.info, package=_package_of(points[0])),
+        methods=frozenset(name for name in vars(ResourceType) if not name.startswith("_") and defines(of_type, name)),
+        checker_ignores=frozenset(vars(of_type).get("checker_ignores", ())),
+    )
+
+
 def package_declarations() -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
     """Return the declarations of the types of installed packages, and the error of each unusable type by name."""
     declared: list[TypeDeclaration] = []
     errors: dict[str, str] = {}
-    for point in _points():
-        package = point.dist.name if point.dist is not None else "an installed package"
+    for points in package_points().values():
         try:
-            declaration = declaration_of(_checked(point.name, point.load()).info, package=package)
-        except Exception as error:  # noqa: BLE001 -- a package may do anything when it is imported
-            broken = error if isinstance(error, ClusterError) else _broken(point.name, error)
-            errors[point.name] = broken.message
-            continue
-        if declaration.name.casefold() != point.name.casefold():
-            errors[point.name] = f"the package {package} calls it {point.name!r}, and its class {declaration.name!r}"
-        elif problem := declaration_problem(declaration):
-            errors[point.name] = f"the declaration of {point.name!r} in the package {package} is wrong: {problem}"
-        else:
-            declared.append(declaration)
+            declared.append(package_type(points).declaration)
+        except BrokenType as error:
+            errors[points[0].name] = error.message
     return tuple(declared), errors
+
+
+def defines(of_type: type[ResourceType], name: str) -> bool:
+    """Return whether the type has its own version of a member of the base class."""
+    return any(name in vars(base) for base in of_type.__mro__ if base is not ResourceType)
 
 
 def built_in_type(name: str) -> type[ResourceType] | None:
     """Return the class of a built-in type by its stored name, or None."""
     entry = _BY_FOLDED_NAME.get(name.casefold())
     return _load(entry[0]) if entry else None
-
-
-def access_openings(
-    type_name: str, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]
-) -> Sequence[Opening]:
-    """Return ``access_openings`` of a built-in type. Invalid values are left to its ``check``."""
-    found = built_in_type(type_name)
-    try:
-        return found.access_openings(old, new) if found else ()
-    except ValueError:
-        return ()
 
 
 def _load(target: str) -> type[ResourceType]:
@@ -177,22 +203,43 @@ def _points() -> tuple[EntryPoint, ...]:
     return tuple(entry_points(group=ENTRY_POINT_GROUP))
 
 
+def _package_of(point: EntryPoint) -> str:
+    return point.dist.name if point.dist is not None else "an installed package"
+
+
+def _load_from_package(points: Sequence[EntryPoint]) -> type[ResourceType]:
+    name, packages = points[0].name, " and ".join(sorted(map(_package_of, points)))
+    if is_built_in_name(name):
+        raise BrokenType(name, f"is built in, so that of the package {packages} is ignored", "uninstall that package")
+    if points[1:]:
+        raise BrokenType(name, f"is provided by each of the packages {packages}", "uninstall all but one of them")
+    try:
+        return _checked(name, points[0].load())
+    except BrokenType:
+        raise
+    except (Exception, SystemExit) as error:
+        raise _broken(name, error) from error
+
+
 def _checked(name: str, found: object) -> type[ResourceType]:
     if not (isinstance(found, type) and issubclass(found, ResourceType)):
-        raise ClusterError("type-broken", f"the resource type {name!r} is not a subclass of ResourceType")
+        raise BrokenType(name, "is not a subclass of ResourceType")
     if inspect.isabstract(found):
         missing = " and ".join(sorted(found.__abstractmethods__))
-        raise ClusterError(
-            "type-broken", f"the resource type {name!r} does not define {missing}; add that to its class"
-        )
+        raise BrokenType(name, f"does not define {missing}", "add that to its class")
     if not isinstance(getattr(found, "info", None), TypeDeclaration):
-        raise ClusterError(
-            "type-broken", f"the resource type {name!r} has no declaration; set info = ResourceTypeInfo(...)"
+        raise BrokenType(name, "has no declaration", "set info = ResourceTypeInfo(...)")
+    if found.info.api_version > API_VERSION:
+        reason = f"needs version {found.info.api_version} of the plug-in interface, but clussvc has {API_VERSION}"
+        raise BrokenType(name, reason, "upgrade clussvc, or install an earlier version of the package")
+    if found.info.name.casefold() != name.casefold():
+        raise BrokenType(
+            name, f"has that name in its entry point, and in its class {found.info.name!r}", "use one name"
         )
+    if problem := declaration_problem(found.info):
+        raise BrokenType(name, f"has a wrong declaration: {problem}", "correct it")
     return found
 
 
-def _broken(name: str, error: BaseException) -> ClusterError:
-    return ClusterError(
-        "type-broken", f"the resource type {name!r} cannot be loaded: {type(error).__name__}: {error}"[:1000]
-    )
+def _broken(name: str, error: BaseException) -> BrokenType:
+    return BrokenType(name, f"cannot be loaded: {type(error).__name__}: {error}")

@@ -18,6 +18,7 @@ from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark
+from clussvc.model.resources.traits import DISK_KIND
 from clussvc.resources.types.signatures import CHECK_CONFIG, has_parameters
 
 __all__ = ["CANNOT_CHECK", "ConfigCheck", "Trial", "has_checker", "run_check"]
@@ -83,7 +84,7 @@ class Trial:
         """Resolve a relative path against the nearest disk. Return None if it is relative and there is no disk yet."""
         if path.startswith("/"):
             return Path(os.path.normpath(path))
-        point = next((each.properties.get("MountPoint") for each in self.providers("Physical Disk")), None)
+        point = next((each.properties.get("MountPoint") for each in self.providers(DISK_KIND)), None)
         return Path(os.path.normpath(os.path.join(str(point), path))) if point else None
 
     def write(self, name: str, text: str) -> Path:

@@ -235,7 +235,7 @@ class NodeQueries:
         from clussvc.setup.host_check import check_node
 
         config = self._access.config()
-        return check_node(config, config.nodes[self._access.node_id()], self._node_config)
+        return check_node(config, config.nodes[self._access.node_id()], self._node_config, self._access.call_hook)
 
     def _disks(self) -> set[str]:
         config = self._access.config()

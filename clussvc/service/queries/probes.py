@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -14,11 +13,12 @@ from clussvc import codec
 from clussvc.admin.checks.probes import is_second_copy
 from clussvc.groups.probing import managed_on
 from clussvc.linux.host import pacemaker
-from clussvc.model.config import INSTANCE_SIGN
+from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.ports import ClusterAccess
+from clussvc.resources.hooks.calls import call_for_each
 from clussvc.resources.sdk.probing import can_probe, run_probes
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_type
 from clussvc.resources.types.ocf.program import find_agent
@@ -40,11 +40,14 @@ def answer_probes(
         for each in codec.from_plain(list[ResourceProbe], question["probes"])
         if me in question["owners"][each.resource]
     ]
-    validated = [probe for probe in probes if question.get("warnings") and inspector.is_built_in(probe.type)]
+    config = access.config()
+    validated = [config.resources[probe.resource] for probe in probes if probe.resource in config.resources]
+    # The readiness check reports a type that cannot be asked.
+    answers = call_for_each(access.call_hook, config, "node_warnings", validated if question.get("warnings") else ())
     return {
         "active": codec.to_plain(_probe_here(access, inspector, run, probes)),
         "pacemaker": pacemaker.is_running(),
-        "warnings": [warning for probe in validated for warning in _warnings(probe)],
+        "warnings": [(warning.text, warning.remedy) for _, answer in answers for warning in answer.verdicts],
     }
 
 
@@ -61,13 +64,12 @@ def second_copy_watch(access: ClusterAccess, inspector: TypeInspector, file: Nod
     # Nodes on loopback addresses share one machine, where each would find the services of the others.
     shares_machine = file.addresses[0].startswith("127.") or file.addresses[0] == "::1"
     detect = (lambda: None) if shares_machine else detector.run_round
-    return SecondCopyWatch(node, partial(update_guards, file.data), detect)
 
+    def guard(resources: Sequence[Resource]) -> None:
+        update_guards(file.data, resources)
+        inspector.guard_starts(file.data, resources)
 
-def _warnings(probe: ResourceProbe) -> Sequence[tuple[str, str]]:
-    with contextlib.suppress(ClusterError):  # The readiness check reports a node that cannot be inspected.
-        return TypeCatalogue().find(probe.type).node_warnings(probe.values)
-    return ()
+    return SecondCopyWatch(node, guard, detect)
 
 
 def _is_quick(type_name: str) -> bool:

@@ -6,6 +6,7 @@ process, which is started on demand, stopped when idle, and killed if it hangs.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import select
@@ -13,29 +14,37 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Mapping, Sequence
-from importlib.metadata import entry_points
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any, Final
 
 from clussvc import codec
-from clussvc.model.config import Config
+from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
-from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.resources.traits import TRAITS_LEVEL
+from clussvc.model.security.redaction import Redactor
+from clussvc.resources.hooks.calls import Answer, HookCall, visible_part
+from clussvc.resources.known_types import type_of
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.resources.sdk.validation import code_of, suspension_summary
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.catalogue import (
-    ENTRY_POINT_GROUP,
+    BrokenType,
+    PackageType,
     TypeCatalogue,
     built_in_declarations,
     built_in_type,
     is_built_in_name,
+    package_points,
 )
 from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, has_checker
+from clussvc.resources.types.hook_runner import run_hook
+from clussvc.service.resource_types.packages import Inventory, Packages, Stamp, installation_stamp
+from clussvc.setup.leftovers import guard_request
 
 REPLY_TIMEOUT_S: Final = 10.0
 """Timeout of one request, which covers starting the interpreter, importing a package and running a check."""
@@ -50,13 +59,18 @@ CLAIMS_CACHE_S: Final = 60.0
 IDLE_S: Final = 30.0
 REPLY_BYTES_MAX: Final = 4 << 20
 
+Question = tuple[Any, ...]
+"""The name of a type, and what it is asked about one resource."""
+
 
 class TypeInspector:
     """Client of the inspector process. Thread-safe; requests to the process are serialised."""
 
-    def __init__(self, *, node_name: str = "", background: bool = False) -> None:
+    def __init__(self, *, node_name: str = "", background: bool = False, packages: Packages | None = None) -> None:
         """With ``background``, no caller is waiting for the replies, and the process runs at a lower priority."""
+        self.packages = packages or Packages()
         self._background = background
+        self._stamp: Stamp = ()
         self._node_name = node_name
         self._lock = threading.Lock()
         self._process: subprocess.Popen[bytes] | None = None
@@ -64,11 +78,10 @@ class TypeInspector:
         self._claims: dict[str, Sequence[str]] = {}
         self._claims_until_s = 0.0
 
-    def installed(self, config: Config | None = None) -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
-        """Return the declarations of all installed types, and the errors of the unusable ones by name.
+    def installed(self, config: Config | None = None) -> tuple[tuple[TypeDeclaration, ...], Mapping[str, TypeFault]]:
+        """Return the declarations of all installed types, and the faults of the unusable ones by case-folded name.
 
         With ``config``, only the built-in types that it uses or does not know are imported.
-        Raises ClusterError(``type-stuck``) if the packages cannot be inspected.
         """
         registered = []
         if config is not None:
@@ -77,35 +90,78 @@ class TypeInspector:
             # An upgrade with pip may replace the files before a type is needed.
             TypeCatalogue().preload({resource.type for resource in config.resources.values()})
         built_in = built_in_declarations(registered)
-        if not entry_points(group=ENTRY_POINT_GROUP):
-            return built_in, {}
-        with self._lock:
-            # Use a new process, since a package may have changed.
-            self._close()
-            reply = self._request({"ask": "declarations"})
-        declared = tuple(codec.from_plain(TypeDeclaration, each) for each in reply["declared"])
-        return (*built_in, *declared), reply["troubles"]
+        inventory = self._inspect_packages(retry=config is not None)
+        self.packages.store(inventory)
+        return (*built_in, *(known.declaration for known in inventory.types.values())), inventory.faults
+
+    def _inspect_packages(self, *, retry: bool) -> Inventory:
+        """Import each type by itself, so that a hang or an exit affects no other. Commands do not ``retry`` it."""
+        stamp, known = installation_stamp(), self.packages.current()
+        types, faults = {}, {}
+        # Use a new process, since a package may have changed, and keep this one's free for other requests.
+        with contextlib.closing(TypeInspector(node_name=self._node_name)) as fresh:
+            for name in package_points():
+                if name in known.faults and not retry:
+                    faults[name] = known.faults[name]
+                    continue
+                try:
+                    reply = fresh._ask({"ask": "package type", "type": name})
+                    if "fault" in reply:
+                        faults[name] = codec.from_plain(TypeFault, reply["fault"])
+                    else:
+                        types[name] = codec.from_plain(PackageType, reply["type"])
+                except ClusterError as error:
+                    faults[name] = BrokenType(name, f"cannot be loaded: {error.message}").fault
+        return Inventory(stamp=stamp, types=types, faults=faults)
+
+    def call_hook(self, config: Config, call: HookCall, redactor: Redactor | None = None) -> Sequence[Answer]:
+        """Call a hook of a type; see ``ClusterAccess.call_hook``. What a package says is redacted."""
+        try:
+            if self.is_built_in(call.type):
+                return run_hook(TypeCatalogue().find(call.type), config, call)
+            if not self.packages.may_define(call.type, call.hook):
+                return [Answer()] * len(call.resources)
+            self.packages.require_usable(call.type)
+            visible = visible_part(config, type_of(config, call.resources[0]).package)
+            reply = self._ask({"ask": "hook", "config": codec.to_plain(visible), "call": codec.to_plain(call)})
+            redact = (redactor or Redactor()).redact_nested
+            for answer in reply["answers"]:
+                answer |= {key: redact(answer[key]) for key in ("verdicts", "problems", "error")}
+            return codec.from_plain(list[Answer], reply["answers"])
+        except ClusterError as error:
+            reason = f"{call.hook} failed: {error.message}" if error.retryable else error.message
+            return [Answer(error=reason)] * len(call.resources)
+
+    def guard_starts(self, node: Path, resources: Sequence[Resource]) -> None:
+        """Call ``guard_starts`` of the packages' types. Raises the first ClusterError, after it has called them all."""
+        errors = []
+        for name, known in self.packages.inventory.types.items():
+            if "guard_starts" in known.methods:
+                try:
+                    self._ask(guard_request(name, node, resources))
+                except ClusterError as error:
+                    errors.append(error)
+        if errors:
+            raise errors[0]
 
     def problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Run a type's own check of these values; see ``ClusterAccess.value_problems``."""
         if (trusted := self._trusted(type_name)) is not None:
             return trusted.check(values)
-        with self._lock:
-            reply = self._request({"ask": "check", "type": type_name, "values": codec.to_plain(dict(values))})
-        if "error" in reply:
-            raise ClusterError(*reply["error"])
+        reply = self._ask({"ask": "check", "type": type_name, "values": codec.to_plain(dict(values))})
         return [str(each) for each in reply["problems"]]
 
     def claims(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[Sequence[str]]:
         """Return the claims for each type and its private properties. Raises ClusterError if they are unknown."""
         if time.monotonic() >= self._claims_until_s:
             self._claims, self._claims_until_s = {}, time.monotonic() + CLAIMS_CACHE_S
-        known, keys, foreign = self._claims, list(map(repr, questions)), []
+        known, keys = self._claims, list(map(repr, questions))
+        foreign = {}
         for key, (name, values) in zip(keys, questions, strict=True):
             if key in known:
                 continue
             if (trusted := self._trusted(name)) is None:
-                foreign.append((key, [name, codec.to_plain(dict(values))]))
+                foreign[key] = name, values
                 continue
             try:
                 known[key] = trusted.claims(values)
@@ -113,11 +169,12 @@ class TypeInspector:
                 if error.retryable:
                     raise
                 known[key] = (error.message,)
-        for at in range(0, len(foreign), BATCH_SIZE):
-            some = dict(foreign[at : at + BATCH_SIZE])
-            with self._lock:
-                reply = self._request({"ask": "claims", "resources": list(some.values())})
-            known.update(zip(some, reply["found"], strict=True))
+
+        def ask(batch: Sequence[Question]) -> Any:
+            return self._ask({"ask": "claims", "resources": _plain(batch)})["found"]
+
+        claims = self._by_package(list(foreign.values()), ask, lambda error: [error.message] * error.retryable)
+        known.update(zip(foreign, claims, strict=True))
         return [known[key] for key in keys]
 
     def is_built_in(self, type_name: str) -> bool:
@@ -126,13 +183,20 @@ class TypeInspector:
 
     def probe(self, probes: Sequence[ResourceProbe], node_name: str) -> dict[ResourceId, Activity]:
         """Return which of these resources are active on this node. Raises ClusterError(``type-stuck``)."""
-        question = {"ask": "probe", "probes": codec.to_plain(probes), "node": node_name}
-        with self._lock:
-            reply = self._request(question, PROBE_LIMIT_S + REPLY_TIMEOUT_S / 2)
-            found = codec.from_plain(dict[ResourceId, Activity], reply["active"])
-            if any(each.evidence is Evidence.UNKNOWN for each in found.values()):
-                self._close()  # A probe may still be running in it.
-        return found
+
+        def ask(batch: Sequence[tuple[str, ResourceProbe]]) -> list[Activity | None]:
+            question = {"ask": "probe", "probes": codec.to_plain([probe for _, probe in batch]), "node": node_name}
+            reply = self._ask(question, PROBE_LIMIT_S + REPLY_TIMEOUT_S / 2)
+            active = codec.from_plain(dict[ResourceId, Activity], reply["active"])
+            if any(activity.evidence is Evidence.UNKNOWN for activity in active.values()):
+                self._stop_process()  # A probe may still be running in it.
+            return [active.get(probe.resource) for _, probe in batch]
+
+        def unknown(error: ClusterError) -> Activity | None:
+            return Activity(text=error.message, evidence=Evidence.UNKNOWN) if error.retryable else None
+
+        activities = self._by_package([(probe.type, probe) for probe in probes], ask, unknown, len(probes))
+        return {probe.resource: activity for probe, activity in zip(probes, activities, strict=True) if activity}
 
     def _trusted(self, type_name: str) -> type[ResourceType] | None:
         """Return the class of a built-in type that runs no administrator's code, and so may be called in the
@@ -145,8 +209,10 @@ class TypeInspector:
 
     def checker_ignores(self, type_name: str) -> frozenset[str]:
         """Return ``ResourceType.checker_ignores``."""
-        trusted = self._trusted(type_name)
-        return trusted.checker_ignores if trusted is not None else frozenset()
+        if self.is_built_in(type_name):
+            return TypeCatalogue().find(type_name).checker_ignores
+        known = self.packages.inventory.types.get(type_name.casefold())
+        return known.checker_ignores if known else frozenset()
 
     def has_checker(self, check: ConfigCheck) -> bool:
         """Return whether the type may have a configuration checker for these values; True if this node cannot tell."""
@@ -155,19 +221,18 @@ class TypeInspector:
             return True
         if (trusted := self._trusted(check.type)) is not None:
             return not trusted.skips_config_check(check) and has_checker(trusted, check.values)
-        with self._lock:
-            reply = self._request(
-                {"ask": "has checker", "type": check.type, "values": codec.to_plain(dict(check.values))}
-            )
-        return bool(reply.get("has", True))
+        try:
+            reply = self._ask({"ask": "has checker", "type": check.type, "values": codec.to_plain(dict(check.values))})
+        except ClusterError as error:
+            if error.retryable:
+                raise
+            return True
+        return bool(reply["has"])
 
     def check_config(self, check: ConfigCheck) -> Sequence[str]:
         """Run the server's own checker on this node. Raises ClusterError if it cannot decide."""
         question = {"ask": "check config", "type": check.type, "values": codec.to_plain(dict(check.values))}
-        with self._lock:
-            reply = self._request({**question, "check": codec.to_plain(check)}, CHECK_TIMEOUT_S + REPLY_TIMEOUT_S / 2)
-        if "error" in reply:
-            raise ClusterError(*reply["error"])
+        reply = self._ask({**question, "check": codec.to_plain(check)}, CHECK_TIMEOUT_S + REPLY_TIMEOUT_S / 2)
         return [str(each) for each in reply["problems"]]
 
     def ready(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[Sequence[str]]:
@@ -184,18 +249,12 @@ class TypeInspector:
         others = iter(self._ready([each for at, each in enumerate(questions) if at not in cloud], READY_TIMEOUT_S))
         return [cloud[at] if at in cloud else next(others) for at in range(len(questions))]
 
-    def _ready(
-        self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]], timeout_s: float
-    ) -> list[Sequence[str]]:
-        found: list[Sequence[str]] = []
-        for at in range(0, len(questions), BATCH_SIZE):
-            some = [[name, codec.to_plain(dict(values))] for name, values in questions[at : at + BATCH_SIZE]]
-            limit_s = REPLY_TIMEOUT_S + timeout_s * len(
-                {code_of(*question) for question in questions[at : at + BATCH_SIZE]}
-            )
-            with self._lock:
-                found += self._request({"ask": "ready", "resources": some, "limit_s": timeout_s}, limit_s)["problems"]
-        return found
+    def _ready(self, questions: Sequence[Question], timeout_s: float) -> list[Sequence[str]]:
+        def ask(batch: Sequence[Question]) -> Any:
+            limit_s = REPLY_TIMEOUT_S + timeout_s * len({code_of(*question) for question in batch})
+            return self._ask({"ask": "ready", "resources": _plain(batch), "limit_s": timeout_s}, limit_s)["problems"]
+
+        return self._by_package(questions, ask, lambda error: [error.message])
 
     def validate(
         self, questions: Sequence[tuple[str, Mapping[str, PropertyValue], bool]], *, all_paths: bool = False
@@ -206,32 +265,29 @@ class TypeInspector:
         resource is reported without problems, although its port is in use. With ``all_paths``, programs and files are
         also checked if they could be on a disk of the group.
         """
-        found: list[tuple[list[str], str, list[str]]] = []
-        for at in range(0, len(questions), BATCH_SIZE):
-            some = [
-                [name, codec.to_plain(dict(values)), runs] for name, values, runs in questions[at : at + BATCH_SIZE]
-            ]
-            with self._lock:
-                request = {"ask": "drill", "resources": some, "all_paths": all_paths}
-                reply = self._request(request, 2 * REPLY_TIMEOUT_S)
-            found += [(*result, paths) for result, paths in zip(reply["found"], reply["unexamined"], strict=True)]
-        return found
+
+        def ask(batch: Sequence[Question]) -> list[Any]:
+            reply = self._ask({"ask": "drill", "resources": _plain(batch), "all_paths": all_paths}, 2 * REPLY_TIMEOUT_S)
+            return [(*result, paths) for result, paths in zip(reply["found"], reply["unexamined"], strict=True)]
+
+        return self._by_package(questions, ask, lambda error: ([error.message], "", []))
 
     def suspension_obstacles(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[str]:
         """Return, for each type and its private properties, why this node cannot suspend the resource, or ""."""
-        found: list[str] = []
-        for at in range(0, len(questions), BATCH_SIZE):
-            some = [[name, codec.to_plain(dict(values))] for name, values in questions[at : at + BATCH_SIZE]]
-            with self._lock:
-                found += self._request({"ask": "obstacles", "resources": some}, 2 * REPLY_TIMEOUT_S)["found"]
-        return found
+
+        def ask(batch: Sequence[Question]) -> Any:
+            return self._ask({"ask": "obstacles", "resources": _plain(batch)}, 2 * REPLY_TIMEOUT_S)["found"]
+
+        return self._by_package(questions, ask, lambda error: error.message * error.retryable)
 
     def suspension_summary(self, type_name: str) -> str:
         """Describe whether resources of the type can be suspended; empty if it is not installed."""
         if self.is_built_in(type_name):
             return suspension_summary(TypeCatalogue().find(type_name))
-        with self._lock:
-            return str(self._request({"ask": "suspension", "type": type_name, "values": {}}).get("summary", ""))
+        try:
+            return str(self._ask({"ask": "suspension", "type": type_name, "values": {}})["summary"])
+        except ClusterError:
+            return ""
 
     def close(self) -> None:
         """Kill the process, if there is one, without waiting for a request in progress."""
@@ -243,13 +299,50 @@ class TypeInspector:
         with self._lock:
             self._close()
 
+    def _by_package(
+        self,
+        questions: Sequence[Question],
+        ask: Callable[[Sequence[Question]], Sequence[Any]],
+        failed: Callable[[ClusterError], Any],
+        batch_size: int = BATCH_SIZE,
+    ) -> list[Any]:
+        """Return an answer to each question. The type of a package gets requests of its own, so that its failure is
+        the answer only for its own resources. A failure of built-in types raises ClusterError(``type-stuck``).
+        """
+        positions: dict[str, list[int]] = {}
+        for at, (name, *_) in enumerate(questions):
+            positions.setdefault("" if self.is_built_in(name) else name, []).append(at)
+        answers: dict[int, Any] = {}
+        for name, own in positions.items():
+            try:
+                self.packages.require_usable(name)
+                for batch in (own[first : first + batch_size] for first in range(0, len(own), batch_size)):
+                    answers.update(zip(batch, ask([questions[at] for at in batch]), strict=True))
+            except ClusterError as error:
+                if not name:
+                    raise
+                answers = dict.fromkeys(own, failed(error)) | answers
+        return [answers[at] for at in range(len(questions))]
+
+    def _ask(self, question: Mapping[str, Any], limit_s: float | None = None) -> dict[str, Any]:
+        """Send one request. Raises ClusterError: the error in the reply, ``type-broken`` or ``type-stuck``."""
+        if "type" in question and not self.is_built_in(question["type"]):
+            self.packages.require_usable(question["type"])
+        with self._lock:
+            reply = self._request(question, limit_s)
+        if "error" in reply:
+            raise ClusterError(*reply["error"])
+        return reply
+
     # --- The inspector process (hold the lock) ------------------------------------------------------------------------
 
     def _request(self, question: Mapping[str, Any], limit_s: float | None = None) -> dict[str, Any]:
         if self._idle_timer is not None:
             self._idle_timer.cancel()
-        if self._process is None or self._process.poll() is not None:
+        stamp = installation_stamp()
+        if self._process is None or self._process.poll() is not None or stamp != self._stamp:
             self._close()
+            self._stamp = stamp
             self._process = subprocess.Popen(
                 [
                     sys.executable,
@@ -295,4 +388,10 @@ class TypeInspector:
         process, self._process, self._idle_timer = self._process, None, None
         if process is not None:
             process.kill()
-            process.communicate()
+            # A child of a type may still hold the pipes, so do not read them to their end.
+            with contextlib.suppress(OSError), process:
+                process.wait()
+
+
+def _plain(questions: Sequence[Question]) -> list[list[Any]]:
+    return [[name, codec.to_plain(dict(values)), *rest] for name, values, *rest in questions]

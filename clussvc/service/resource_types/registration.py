@@ -2,7 +2,7 @@
 
 When the node becomes a member, a background thread lists the installed types. It registers newer declarations of
 built-in types, and reports the cluster's types that are missing here, so that no group is placed on a node that cannot
-run it. It runs again whenever the cluster's types change.
+run it. It runs again whenever the cluster's types or the installed packages change.
 
 Registration erases the evidence that the cluster comes directly from release 0.2.0, so the fence devices of that
 release are migrated first.
@@ -10,8 +10,11 @@ release are migrated first.
 
 from __future__ import annotations
 
+import math
 import threading
-from collections.abc import Callable, Mapping
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 import structlog
@@ -22,11 +25,18 @@ from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.reports import Report
-from clussvc.model.resources.resource_type import TypeDeclaration, adds_traits, for_level
+from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, adds_traits, for_level
 from clussvc.model.resources.traits import TRAITS_LEVEL
+from clussvc.model.states import ResourceState
+from clussvc.model.suggestions import command
+from clussvc.service.resource_types.packages import Stamp, installation_stamp
 
 RETRY_INTERVAL_S: Final = 2.0
 """Delay after a proposal has failed, as during an election."""
+WATCH_INTERVAL_S: Final = 2.0
+"""How often the directories of packages are looked at, if the cluster has the type of a package."""
+RECHECK_S: Final = 60.0
+"""How often a broken type is imported again. It may have timed out under load, or have been edited in place."""
 
 log = structlog.get_logger()
 
@@ -38,11 +48,11 @@ class TypeRegistrar:
         self,
         node: NodeId,
         *,
-        installed: Callable[[], tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]],
+        installed: Callable[[], tuple[tuple[TypeDeclaration, ...], Mapping[str, TypeFault]]],
         config: Callable[[], Config],
         execute: Callable[[Update], Report | None],
     ) -> None:
-        """``installed`` returns this node's types, and the errors of those that are broken."""
+        """``installed`` returns this node's types, and the faults of those that are broken."""
         self._node = node
         self._installed = installed
         self._config = config
@@ -50,6 +60,8 @@ class TypeRegistrar:
         self._seen: tuple[Mapping[str, object] | None, int, int] = (None, 0, 0)
         self._first_devices: Mapping[FenceDeviceId, FenceDevice] | None = None
         self._wake = threading.Event()
+        self._stamp: Stamp = ()
+        self._recheck_s = math.inf
         self._stopping = False
         self._thread = threading.Thread(target=self._run, name="types", daemon=True)
 
@@ -76,7 +88,7 @@ class TypeRegistrar:
 
     def _run(self) -> None:
         while True:
-            self._wake.wait()
+            self._wait()
             self._wake.clear()
             if self._stopping:
                 return
@@ -88,37 +100,43 @@ class TypeRegistrar:
             if not done and not self._wake.wait(RETRY_INTERVAL_S):
                 self._wake.set()
 
+    def _wait(self) -> None:
+        """Wait for a change in the cluster, for a finished run of pip, or until a broken type is due."""
+        previous = self._stamp
+        while not self._wake.wait(WATCH_INTERVAL_S if self._stamp else None):
+            stamp = installation_stamp()
+            if stamp == previous and (stamp != self._stamp or time.monotonic() >= self._recheck_s):
+                return
+            previous = stamp
+
     def _reconcile(self) -> bool:
         """Propose the necessary updates. Returns False if that must be retried."""
+        stamp = installation_stamp()
         installed, broken = self._installed()
-        for name, reason in broken.items():
-            log.warning("type.broken", type=name, because=reason)
+        has_packages = any(known.declaration.package for known in self._config().types.values())
+        self._stamp = stamp if has_packages or broken else ()
+        self._recheck_s = time.monotonic() + RECHECK_S if broken else math.inf
+        for name, fault in broken.items():
+            log.warning("type.broken", type=name, because=fault.reason)
         level = self._config().level
         installed = tuple(for_level(info, level) for info in installed)
         if not broken and not self._migrate_fence_devices(installed):
             return False
         config = self._config()
-        updates: list[Update] = []
-        for each in installed:
-            known = config.types.get(each.name.casefold())
-            newer = known is not None and known.declaration.version < each.version
-            newer = newer or (known is not None and adds_traits(known.declaration, each))
-            if newer and level < TRAITS_LEVEL and each.api_version:
-                log.warning("type.differs", type=each.name, because=f"it needs functional level {TRAITS_LEVEL}")
-            elif newer or (known is None and not each.package):
-                updates.append(RegisterType(declaration=each))
-            elif known is not None and known.declaration != each and known.declaration.version == each.version:
-                log.warning(
-                    "type.differs",
-                    type=each.name,
-                    because="the cluster has a different declaration with the same version",
-                )
-        has = {each.name.casefold() for each in installed}
-        missing = tuple(sorted(config.types.keys() - has))
-        if missing != config.nodes[self._node].lacking:
-            updates.append(ReportMissingTypes(node=self._node, types=missing))
-        refusals = [self._execute(update) for update in updates]
-        return all(refusal is None or refusal.code == "type-refused" for refusal in refusals)
+        for info in installed:
+            known = config.types.get(info.name.casefold())
+            is_new = _is_update(known.declaration, info, level) if known else not info.package
+            refusal = self._execute(RegisterType(declaration=info)) if is_new else None
+            if refusal is not None and refusal.code != "type-refused":
+                return False
+        config = self._config()
+        report = _report(config, self._node, installed, broken)
+        if any(_is_in_use(config, self._node, name) for name in report.faults):
+            self._recheck_s = time.monotonic() + RECHECK_S
+        if level < TRAITS_LEVEL:
+            report = replace(report, faults={})
+        own = config.nodes[self._node]
+        return (report.types, report.faults) == (own.lacking, own.type_faults) or self._execute(report) is None
 
     def _migrate_fence_devices(self, installed: tuple[TypeDeclaration, ...]) -> bool:
         """Keep the fallback devices of release 0.2.0 as fallbacks. Returns False if that must be retried."""
@@ -136,3 +154,57 @@ class TypeRegistrar:
         if refusal is None:
             log.warning("fence.renumbered", because="devices with the same Order were fallbacks in release 0.2.0")
         return refusal is None or refusal.code not in ("no-quorum", "outcome-unknown")
+
+
+def _is_update(registered: TypeDeclaration, info: TypeDeclaration, level: int) -> bool:
+    is_newer = registered.version < info.version or adds_traits(registered, info)
+    return is_newer and registered.package == info.package and (level >= TRAITS_LEVEL or not info.api_version)
+
+
+def _report(
+    config: Config, node: NodeId, installed: Sequence[TypeDeclaration], broken: Mapping[str, TypeFault]
+) -> ReportMissingTypes:
+    """Return the types of the cluster that the node cannot run, and the faults of those that are not simply absent."""
+    own = {info.name.casefold(): info for info in installed}
+    faults = {name: fault for name, fault in broken.items() if name in config.types}
+    lacking = []
+    for name, known in sorted(config.types.items()):
+        info = own.get(name)
+        if info is not None and (fault := _difference(known.declaration, info)):
+            log.warning("type.differs", type=info.name, because=fault.reason)
+            # The nodes of a rolling upgrade differ in their built-in types, and status reports that by itself.
+            faults |= {name: fault} if info.package or known.declaration.package else {}
+        if info is not None and info.package == known.declaration.package:
+            continue
+        if name in config.nodes[node].lacking or not _is_in_use(config, node, name):
+            lacking.append(name)
+        else:
+            # The monitor has loaded the type. Reporting it as lacking would stop the instances of parallel groups.
+            faults.setdefault(name, TypeFault(reason="is no longer installed", remedy="install its package again"))
+    return ReportMissingTypes(node=node, types=tuple(lacking), faults=faults)
+
+
+def _difference(registered: TypeDeclaration, info: TypeDeclaration) -> TypeFault | None:
+    remedy = "install the same version of the package as on the other nodes"
+    if info.package != registered.package:
+        reason = (
+            f"comes from {info.package or 'clussvc'}, but the cluster has that of {registered.package or 'clussvc'}"
+        )
+        return TypeFault(reason=reason, remedy="install the same package as on the other nodes")
+    if info.version < registered.version:
+        reason = f"has version {info.version}, but the cluster has version {registered.version}"
+        return TypeFault(reason=reason, remedy=f"upgrade the package {info.package or 'clussvc'}")
+    if info.version > registered.version:
+        reason = f"has version {info.version}, which cannot replace version {registered.version} of the cluster"
+        return TypeFault(reason=reason, remedy=f"find out why with {command('type', 'register', info.name)}")
+    if info != registered:
+        return TypeFault(
+            reason=f"has another declaration than the cluster, both with version {info.version}", remedy=remedy
+        )
+    return None
+
+
+def _is_in_use(config: Config, node: NodeId, name: str) -> bool:
+    """Return whether the node runs a resource of the type with this case-folded name."""
+    resources = (resource for group in config.groups_owned_by(node) for resource in config.resources_of(group.id))
+    return any(resource.type.casefold() == name and resource.state is ResourceState.ONLINE for resource in resources)

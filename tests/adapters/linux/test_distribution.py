@@ -6,17 +6,22 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.diagnostics.validate.host.servers import SERVERS
+from clussvc.diagnostics.validate.host.needs import node_needs
 from clussvc.linux.host import distribution
 from clussvc.linux.host.distribution import Family, detect
 from clussvc.resources.sdk.validation import call_ready
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.messaging.installation import rabbitmq_directory
 from clussvc.resources.types.messaging.message_queuing import MessageQueuing
+from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
 from clussvc.resources.types.transactions import distributed_transaction_coordinator as coordinator
+from clussvc.resources.types.vm.emulator import qemu
 from clussvc.resources.types.vm.virtual_machine import VirtualMachine
 from cluster_cli.lab import sandbox
 from cluster_cli.lab.lab import Lab, LabError
+from tests.unit.groups.samples import cluster, group, resource
+from tests.unit.resources.hooks.samples import call_hook
 
 SCRIPTS = Path(__file__).parents[3] / "resource_scripts"
 RELEASES = {
@@ -69,7 +74,7 @@ def path_in_root(tmp_path, monkeypatch):
 def test_families_and_their_packages(tmp_path, release, family, kea, command):
     found = make_root(tmp_path, release)
     assert (family, kea) == (found.family, found.package_hint("kea-dhcp4-server"))
-    assert command == found.install_command("postgresql-16", "rsync")
+    assert command == found.install_command(server_package(found, "16"), "rsync")
 
 
 def test_os_release_may_be_missing_or_below_usr(tmp_path):
@@ -88,13 +93,13 @@ def test_postgresql_is_found_in_every_layout(tmp_path):
         "17": "usr/pgsql-17/bin",
     }
     found = make_root(tmp_path, "rhel9", "usr/pgsql-18/bin/psql", *(f"{each}/postgres" for each in layouts.values()))
-    assert [(key, tmp_path / each) for key, each in layouts.items()] == list(found.postgresql_directories().items())
+    assert [(key, tmp_path / each) for key, each in layouts.items()] == list(postgresql_directories(found).items())
 
 
 def test_a_link_on_path_is_not_another_postgresql(tmp_path):
     found = make_root(tmp_path, "sles", "usr/lib/postgresql16/bin/postgres", "usr/bin/psql")
     (tmp_path / "usr/bin/postgres").symlink_to("../lib/postgresql16/bin/postgres")
-    assert ["16"] == list(found.postgresql_directories())
+    assert ["16"] == list(postgresql_directories(found))
 
 
 @pytest.mark.parametrize(
@@ -118,10 +123,10 @@ def test_readiness_checks_name_the_package(tmp_path, monkeypatch, release, type_
 
 
 def test_programs_outside_path(tmp_path):
-    assert make_root(tmp_path, "debian").qemu().startswith("qemu-system-")
-    assert str(tmp_path / "usr/libexec/qemu-kvm") == make_root(tmp_path, "rhel9").qemu()
+    assert qemu(make_root(tmp_path, "debian")).startswith("qemu-system-")
+    assert str(tmp_path / "usr/libexec/qemu-kvm") == qemu(make_root(tmp_path, "rhel9"))
     found = make_root(tmp_path, "sles", "usr/lib64/rabbitmq/bin/rabbitmq-server")
-    assert tmp_path / "usr/lib64/rabbitmq/bin" == found.rabbitmq_directory()
+    assert tmp_path / "usr/lib64/rabbitmq/bin" == rabbitmq_directory(found)
 
 
 @pytest.mark.parametrize(
@@ -132,8 +137,6 @@ def test_programs_outside_path(tmp_path):
         ("sles", "fence-agents", "fence-agents"),
         ("sles16", "fence-agents", "fence-agents-all (from the High Availability extension)"),
         ("rhel9", "resource-agents", "resource-agents (from the High Availability repository)"),
-        ("rhel9", "postgresql-13", "postgresql-server"),
-        ("rhel9", "postgresql-17", "postgresql17-server"),
         ("rhel9", "redis-server", "redis"),
         ("fedora", "redis-server", "valkey"),
         ("sles", "redis-server", "redis"),
@@ -148,13 +151,23 @@ def test_packages_by_release(tmp_path, monkeypatch, release, name, hint):
     assert hint == make_root(tmp_path, release).package_hint(name)
 
 
+def test_versions_of_postgresql_without_a_module_stream(tmp_path):
+    host = make_root(tmp_path, "rhel9")
+    assert ["postgresql-server", "postgresql17-server"] == [server_package(host, major) for major in ("13", "17")]
+
+
 def test_no_module_stream_is_suggested_beside_the_postgresql_projects_packages(tmp_path):
-    assert "postgresql16-server" == make_root(tmp_path, "rhel9", "usr/pgsql-17/bin/postgres").package("postgresql-16")
+    assert "postgresql16-server" == server_package(make_root(tmp_path, "rhel9", "usr/pgsql-17/bin/postgres"), "16")
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_host_validation_knows_the_units_of_every_distribution(tmp_path, release):
-    found, known = make_root(tmp_path, release), {unit for each in SERVERS.values() for unit in each.units}
+    redis = resource("redis", "G", type="Generic Script", private={"ScriptFilepath": "/redis.py"})
+    config = cluster(
+        group("G", 1), redis, *(resource(name, "G", type=name) for name in ("DHCP Service", "File Server"))
+    )
+    servers = node_needs(config, config.nodes[1], call_hook).servers.values()
+    found, known = make_root(tmp_path, release), {unit for server in servers for unit in server.units}
     for name in ("kea-dhcp4-server", "redis-server", "valkey-server", "smbd"):
         assert f"{found.unit(name)}.service" in known
 

@@ -56,9 +56,9 @@ def test_installed_lists_third_party_types_and_their_errors(inspector):
 
     assert packages == {"Marker File": "marker_file", "Odd": "odd_types"}
     assert {each.name for each in installed if not each.package} >= {"IP Address", "Generic Script"}
-    assert "nothing_like_this" in troubles["Broken"]
-    assert "its class 'Else'" in troubles["Alias"]
-    assert "missing" in troubles["None"]
+    assert "nothing_like_this" in troubles["broken"].reason
+    assert "its class 'Else'" in troubles["alias"].reason
+    assert "missing" in troubles["none"].reason
 
 
 def test_a_check_may_print_raise_exit_or_hang(inspector, monkeypatch):

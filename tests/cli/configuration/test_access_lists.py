@@ -165,7 +165,7 @@ def test_a_lifted_restriction_is_named(cluster, type_name, name):
     for old, new, who in LIFTS[type_name, name]:
         create(cluster, type_name, f"'{name}={old}'")
         output = " ".join(cluster(f"res R /priv '{name}={new}'").split())
-        warning = output.partition(f"Check {name} of resource 'R'")[2]
+        warning = output.partition(f"Property {name} of resource 'R'")[2]
 
         assert who in warning if who else not warning, (old, new)
         cluster("res R /delete")

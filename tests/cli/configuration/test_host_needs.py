@@ -19,9 +19,9 @@ def test_a_database_needs_its_default_port_and_its_floating_address(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
     config = access.config()
 
-    needs = node_needs(config, next(iter(config.nodes.values())), admin_port=0, watchdog="", self_fence=False)
+    needs = node_needs(config, next(iter(config.nodes.values())), access.call_hook)
 
-    assert (needs.floating, list(needs.servers)) == (("10.77.0.9",), ["PostgreSQL"])
+    assert (needs.floating, [server.name for server in needs.servers.values()]) == (("10.77.0.9",), ["PostgreSQL"])
     assert {(each.protocol, each.number) for each in needs.ports} == {("udp", 7400), ("tcp", 7400), ("tcp", 5432)}
 
 
@@ -38,9 +38,9 @@ def test_the_directories_of_a_share_are_resolved_against_its_disk(tmp_path):
             assert done.returncode == 0, done.stdout + done.stderr
     config = access.config()
 
-    needs = node_needs(config, next(iter(config.nodes.values())), admin_port=0, watchdog="", self_fence=False)
+    needs = node_needs(config, next(iter(config.nodes.values())), access.call_hook)
 
-    assert [(each.server, each.path) for each in needs.files] == [("Samba", "/srv/g/.samba"), ("Samba", "/srv/g/data")]
+    assert needs.servers["S"].directories == ("/srv/g/.samba", "/srv/g/data")
 
 
 def test_nfs_version_3_needs_its_fixed_ports(tmp_path):
@@ -54,6 +54,6 @@ def test_nfs_version_3_needs_its_fixed_ports(tmp_path):
             assert done.returncode == 0, done.stdout + done.stderr
     config = access.config()
 
-    needs = node_needs(config, next(iter(config.nodes.values())), admin_port=0, watchdog="", self_fence=False)
+    needs = node_needs(config, next(iter(config.nodes.values())), access.call_hook)
 
     assert {each.number for each in needs.ports if each.purpose == "N"} == {111, 2049, 4045, 20_048}

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.checks.network.addresses import address_refusal
+from clussvc.global_update.apply.resource_types import with_types
 from clussvc.groups.networks import peer_addresses
 from clussvc.model.config import Interface
-from clussvc.resources.probe_ports import probe_port_mistakes
+from clussvc.resources.mistakes import mistakes_of
+from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
+from tests.unit.resources.hooks.samples import refusals
 
 ROUTED = cluster(
     *(
@@ -27,24 +29,23 @@ FORCED = replace(
 
 
 def test_an_address_cannot_be_forced_onto_a_node_outside_the_subnet_of_its_peers() -> None:
-    refusal = address_refusal(ROUTED, FORCED)
+    (refusal,) = refusals(ROUTED, FORCED, "Address")
 
-    assert refusal is not None
-    assert "NODE2 is not in the subnet 10.77.1.0/24, so 10.77.1.201/24 would cut it off from NODE1" in refusal.message
+    assert "NODE2 is not in the subnet 10.77.1.0/24, so 10.77.1.201/24 would cut it off from NODE1" in refusal
     assert (("NODE1", "10.77.1.11"),) == peer_addresses(ROUTED, FORCED, N2)
 
 
 def test_both_remedies_and_a_subnet_without_nodes_are_accepted() -> None:
-    assert address_refusal(ROUTED, replace(FORCED, possible_owners=(N1,))) is None
+    assert not refusals(ROUTED, replace(FORCED, possible_owners=(N1,)), "Address")
     for change in ({"Network": ""}, {"Address": "10.77.9.201"}):
-        assert address_refusal(ROUTED, replace(FORCED, private={**FORCED.private, **change})) is None
+        assert not refusals(ROUTED, replace(FORCED, private={**FORCED.private, **change}), *change)
 
 
 def test_a_host_prefix_and_a_probe_port_need_level_2() -> None:
     """Older nodes would accept the change, and then fail to start the address."""
     routed = replace(FORCED, private={**FORCED.private, "SubnetMask": "32", "ProbePort": 9000})
     for level, is_refused in ((1, True), (2, False)):
-        config = replace(ROUTED, level=level)
+        config = with_types(replace(ROUTED, level=level), built_in_declarations())
 
-        assert (address_refusal(config, routed) is not None) == is_refused
-        assert [each.name for each in probe_port_mistakes(config, routed)] == ["ProbePort"] * is_refused
+        assert bool(refusals(config, routed, "SubnetMask")) == is_refused
+        assert [each.name for each in mistakes_of(config, routed)] == ["ProbePort"] * is_refused

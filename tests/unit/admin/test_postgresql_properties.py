@@ -6,10 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.postgresql import _OF_LEVEL_1, postgresql_refusal
 from clussvc.model.config import Resource
 from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.postgresql.config.changes import _OF_LEVEL_1
 from tests.unit.groups.test_promotion import world_of
+from tests.unit.resources.hooks.samples import refusals
 
 
 @pytest.mark.parametrize(
@@ -28,9 +29,9 @@ def test_refusals(level, type_, values, expected):
     config = replace(world_of({}).config, level=level)
     resource = Resource(id="SQL", name="SQL", type=f"PostgreSQL {type_}", group="MAIN", private=values)
 
-    refusal = postgresql_refusal(config, resource, values)
+    refusal = "".join(refusals(config, resource, *values))
 
-    assert expected in refusal.message if expected else refusal is None
+    assert expected in refusal if expected else not refusal
 
 
 @pytest.mark.parametrize("type_", _OF_LEVEL_1)

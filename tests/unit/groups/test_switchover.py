@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.ocf_identity import instance_refusal
 from clussvc.diagnostics.rules.replication import _replica
 from clussvc.diagnostics.validate.switchovers import switchover_findings, switchover_notes
 from clussvc.global_update.result import with_groups, with_resources
@@ -27,6 +26,7 @@ from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, enc
 from clussvc.model.states import MoveCause
 from tests.scenarios.test_planner import happen
 from tests.unit.groups.test_promotion import world_of
+from tests.unit.resources.hooks.samples import refusals
 
 PLANNED = [MoveCause.ADMIN, MoveCause.NODE_STOPPING, MoveCause.FAILBACK, MoveCause.OWNERS_CHANGED, MoveCause.DEPENDENCY]
 FINAL = FinalPosition(term=1, position="7", binding=True)
@@ -156,9 +156,10 @@ def test_commands_and_validation_name_an_unverified_move(has_positions):
 
 
 def test_a_position_command_needs_level_3():
-    config, change = reporting().config, {"PositionCommand": "echo 1"}
-    assert "level 3" in instance_refusal(config, config.resources["DB"], change).message
-    assert None is instance_refusal(replace(config, level=3), config.resources["DB"], change)
+    config = reporting().config
+    agent = replace(config.resources["DB"], private={"PositionCommand": "echo 1"})
+    assert "level 3" in refusals(config, agent, "PositionCommand")[0]
+    assert not refusals(replace(config, level=3), agent, "PositionCommand")
 
 
 def test_status_shows_no_candidate_whose_promotion_is_refused():

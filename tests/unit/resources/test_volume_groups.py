@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.resources.mistakes import mistakes_of
 from tests.unit.groups.samples import cluster, group, resource
+from tests.unit.resources.hooks.samples import verdicts
 
 
 @pytest.mark.parametrize(
@@ -24,14 +24,14 @@ def test_a_volume_group_in_two_groups_is_reported(second_group, disks, is_report
     )
     config = cluster(group("A", 1), group("B", 2), first, second)
 
-    assert is_reported == any("volume group vg" in each.reason for each in mistakes_of(config, first, ["Disk"]))
+    assert is_reported == any("volume group vg" in each.text for each in verdicts(config, first))
 
 
 @pytest.mark.parametrize(
     ("disks", "outcome"),
     [
-        (("my-vg/one", "my-vg/two"), "refused"),
-        (("my-vg/one", "/dev/my-vg/two"), "refused"),
+        (("my-vg/one", "my-vg/two"), "refusal"),
+        (("my-vg/one", "/dev/my-vg/two"), "refusal"),
         (("/dev/my-vg/one", "/dev/my-vg/two"), "warning"),
         (("my-vg/one", "/dev/mapper/my--vg-t--wo"), "warning"),
         (("/dev/my-vg/one", "/dev/disk/by-id/dm-name-my--vg-two"), "warning"),
@@ -53,6 +53,6 @@ def test_other_spellings_are_reported_for_both_disks(disks, outcome):
     config = cluster(group("A", 1), group("B", 2), *both)
 
     for disk in both:
-        found = [*mistakes_of(config, disk, ["Disk"])]
-        assert ([outcome] if outcome else []) == ["refused" if each.certain else "warning" for each in found]
-        assert all("volume group my-vg too" in each.reason for each in found)
+        found = verdicts(config, disk)
+        assert ([outcome] if outcome else []) == [each.kind for each in found]
+        assert all("volume group my-vg too" in each.text for each in found)

@@ -9,7 +9,7 @@ import pytest
 from clussvc.global_update.updates import CreateFenceDevice, RegisterType, SetNodeProperties
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.reports import Report
-from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.model.resources.resource_type import RegisteredType, TypeFault
 from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.service.resource_types.registration import TypeRegistrar
 from tests.unit.global_update.apply.test_resource_types import MARKER, newest
@@ -76,7 +76,9 @@ def test_nothing_changes_without_proof(doubt):
     assert ["ZY"] == levels(world)
 
 
-@pytest.mark.parametrize("installed", [((SCRIPT, MARKER), {}), ((SCRIPT,), {"Marker": "it hangs"})])
+@pytest.mark.parametrize(
+    "installed", [((SCRIPT, MARKER), {}), ((SCRIPT,), {"marker": TypeFault(reason="hangs", remedy="")})]
+)
 def test_a_type_package_may_have_kept_a_later_release_from_registering(installed):
     world = old_world(100, 100)
     registrar(world, installed=lambda: installed)._reconcile()

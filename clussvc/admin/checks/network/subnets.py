@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence, Set
 
-from clussvc.admin.checks.network.addresses import foreign_address_warning, is_outside_subnets_of, is_routed
-from clussvc.diagnostics.snapshot import about_resource
 from clussvc.groups.impact.values import Caution
-from clussvc.model.config import Config, Resource
-from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.problems import Problem
+from clussvc.model.config import Config, Node, Resource
+from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.dependency_expression import format_expression
+from clussvc.model.resources.traits import Capability
+from clussvc.resources.addresses import address_of, needs_subnet, subnet_around
 from clussvc.resources.alternatives import LEVEL, dispensable, not_allowed_on
 from clussvc.resources.dependency import is_optional
+from clussvc.resources.hooks.views import ClusterView, ResourceView
+from clussvc.resources.known_types import has_capability
 
 
 def subnet_cautions(before: Config, after: Config) -> Iterator[Caution]:
@@ -50,13 +51,14 @@ def dependency_remedies(config: Config) -> dict[str, str]:
     return found
 
 
-def address_findings(config: Config, groups: Sequence[GroupId]) -> Iterator[Problem]:
-    """Report the addresses of a routed cluster that are in none of its subnets. No ``groups`` means all of them."""
-    for each in config.resources.values() if is_routed(config) else ():
-        wanted = each.instance_of is None and (not groups or each.group in groups)
-        if wanted and (text := foreign_address_warning(config, each)):
-            subject = about_resource(config, each, "groups")
-            yield subject.warning("address-outside-networks", text, "Correct its Address if it is mistyped.")
+def _is_outside_subnets_of(config: Config, resource: Resource, node: Node) -> bool:
+    """Return whether the resource is an address that needs a subnet which only other nodes have reported."""
+    view = ResourceView(ClusterView(config), resource)
+    address = address_of(view) if has_capability(config, resource, Capability.FLOATING_ADDRESS) else None
+    if address is None or not needs_subnet(view) or subnet_around(view.cluster, address) is None:
+        return False
+    own = view.cluster.node(node.name).subnets
+    return bool(own) and not any(address in subnet for subnet in own)
 
 
 def _dependencies(members: Sequence[Resource]) -> dict[ResourceId, object]:
@@ -71,7 +73,7 @@ def _usable_nodes(config: Config, members: Sequence[Resource], used: Set[Resourc
     """Return the nodes on which the group can do without those ``used`` addresses that are in other subnets."""
     found: set[NodeId] = set()
     for node in config.nodes.values():
-        lacking = {each.id for each in members if each.id in used and is_outside_subnets_of(config, each, node)}
+        lacking = {each.id for each in members if each.id in used and _is_outside_subnets_of(config, each, node)}
         if lacking <= dispensable(lacking | not_allowed_on(node.id, members), members):
             found.add(node.id)
     return found
@@ -83,7 +85,7 @@ def _alternative_addresses(config: Config, members: Sequence[Resource]) -> list[
     return [
         each
         for each in members
-        if each.id in optional and any(is_outside_subnets_of(config, each, node) for node in config.nodes.values())
+        if each.id in optional and any(_is_outside_subnets_of(config, each, node) for node in config.nodes.values())
     ]
 
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from clussvc.admin.checks import quorum_checks
-from clussvc.admin.checks.network.subnets import address_findings, dependency_remedies
+from clussvc.admin.checks.network.subnets import dependency_remedies
 from clussvc.admin.checks.probes import NodeWarnings, pacemaker_nodes, probe_resources
 from clussvc.admin.checks.targets import with_answers
 from clussvc.admin.claims import declared_claims
@@ -20,6 +20,7 @@ from clussvc.model.ids import GroupId
 from clussvc.nlb.config.properties import NlbProperties
 from clussvc.nlb.farm_state import farms
 from clussvc.ports import ClusterAccess
+from clussvc.resources.hooks.calls import call_for_each
 
 
 def probe_groups(access: ClusterAccess, config: Config, groups: Sequence[GroupId]) -> Probes:
@@ -36,7 +37,7 @@ def probe_groups(access: ClusterAccess, config: Config, groups: Sequence[GroupId
         unprobed=unprobed,
         host_warnings=warnings,
         suspension=access.inquire({"topic": "suspension", "groups": groups}),
-        addresses=list(address_findings(config, groups)),
+        verdicts={one.id: answer for one, answer in call_for_each(access.call_hook, config, "check_change", originals)},
         subnet_remedies=dependency_remedies(config),
         farms={
             farm.resource.id: host_statuses(access, farm.resource, farm.properties) if farm.wanted else {}

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from clussvc.resources.hooks.results import HostServer
+
 OWN_UNIT: Final = "clussvc.service"
 
 
@@ -23,15 +25,6 @@ class Port:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ServerFile:
-    """A directory in which a server writes, or a configuration file that it reads."""
-
-    server: str
-    path: str
-    is_directory: bool = True
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Needs:
     """What the cluster needs from one machine."""
 
@@ -40,9 +33,12 @@ class Needs:
     """Addresses in the subnets to whose interfaces the cluster adds floating addresses."""
     units: Mapping[str, str] = field(default_factory=dict)
     """The systemd units that the cluster starts, each with the name of its resource."""
-    servers: Mapping[str, str] = field(default_factory=dict)
-    """The servers that the cluster runs without systemd (keys of ``SERVERS``), each with the name of a resource."""
-    files: tuple[ServerFile, ...] = ()
+    servers: Mapping[str, HostServer] = field(default_factory=dict)
+    """The servers that the cluster runs without systemd, by the names of their resources. Their paths are absolute."""
+    packages: Mapping[str, str] = field(default_factory=dict)
+    kernel_settings: Mapping[str, int] = field(default_factory=dict)
+    unknown: tuple[str, ...] = ()
+    """Why the needs of some types are missing."""
     is_node: bool = True
     """False for a machine that is about to become a node."""
     watchdog: str = ""
@@ -143,5 +139,9 @@ class HostFacts:
     platform: Platform = Platform()
     units: Mapping[str, Unit] | None = None
     """The installed units by the name that was queried; None if systemd does not run the machine or did not reply."""
+    missing_programs: tuple[str, ...] = ()
+    """Those of ``Needs.packages`` that are not installed."""
+    kernel_settings: Mapping[str, int] = field(default_factory=dict)
+    """The values of those in ``Needs.kernel_settings`` that the kernel has."""
     failures: tuple[str, ...] = ()
     """The programs that failed or timed out, with the reason. Their facts are missing."""

@@ -20,6 +20,7 @@ _CHECKS = (
     system.confinement_findings,
     system.restart_findings,
     system.boot_findings,
+    system.requirement_findings,
     system.hypervisor_findings,
     system.watchdog_findings,
 )

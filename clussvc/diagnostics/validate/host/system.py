@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.diagnostics.validate.host.facts import OWN_UNIT, HostFacts, Needs
-from clussvc.diagnostics.validate.host.servers import SERVERS
 from clussvc.model.problems import Problem, Subject
 
 WATCHDOG_DAEMONS: Final = ("watchdog.service", "wd_keepalive.service", "sbd.service", "watchdog-mux.service")
@@ -22,7 +21,7 @@ _NO_REBOOT: Final = {
 
 def units_to_query(needs: Needs) -> list[str]:
     """Return the units whose state the findings depend on."""
-    packaged = (unit for server in needs.servers for unit in SERVERS[server].units)
+    packaged = (unit for server in needs.servers.values() for unit in server.units)
     return list(dict.fromkeys((OWN_UNIT, *WATCHDOG_DAEMONS, *packaged, *_with_sockets(needs))))
 
 
@@ -57,7 +56,7 @@ def confinement_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
             yield security.warning("confinement", text, f"To allow it, {remedy}")
     else:
         programs = {each.rpartition("/")[2] for each in found.enforced}
-        if confined := [each for each in needs.servers if programs & set(SERVERS[each].programs)]:
+        if confined := {server.name: None for server in needs.servers.values() if programs & set(server.programs)}:
             text = f"AppArmor enforces profiles for {', '.join(confined)}."
             yield security.passed("confinement", text, "If a server is denied access, run: journalctl -k -g DENIED")
         else:
@@ -113,13 +112,28 @@ def boot_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
     for unit, resource in managed.items():
         text = f"{unit} starts at boot, outside the control of the resource {resource}."
         found.append((text, f"Run: systemctl disable {shlex.quote(unit)}"))
-    for server, resource in needs.servers.items():
-        for unit in sorted({enabled[each] for each in SERVERS[server].units if each in enabled} - managed.keys()):
+    for units_of_server, resource in {server.units: name for name, server in needs.servers.items()}.items():
+        for unit in sorted({enabled[each] for each in units_of_server if each in enabled} - managed.keys()):
             text = f"{unit} starts at boot, and may take the port of the resource {resource}."
             found.append((text, f"Unless the machine needs a server of its own, run: systemctl disable --now {unit}"))
     yield from (boot.warning("boot-units", text, remedy) for text, remedy in found)
     if needs.is_node and not found:
         yield boot.passed("boot-units", "clussvc starts at boot, and the services that it manages do not.")
+
+
+def requirement_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
+    """Report the programs and kernel settings that resource types need, and the types whose needs are unknown."""
+    machine = Subject("system", "node", "")
+    for program in facts.missing_programs:
+        remedy = f"Install the package {needs.packages[program]}."
+        yield machine.warning("host-requirement", f"The program {program} is not installed", remedy)
+    for name, value in facts.kernel_settings.items():
+        if value < (needed := needs.kernel_settings[name]):
+            remedy = f"Add '{name} = {needed}' to a file in /etc/sysctl.d, and run: sysctl --system"
+            yield machine.warning("host-requirement", f"{name} is {value}, but a resource needs {needed}", remedy)
+    for reason in needs.unknown:
+        remedy = "Install a version of its package that works."
+        yield machine.warning("type-hook-failed", "The host checks are incomplete", remedy, cause=reason)
 
 
 def hypervisor_findings(facts: HostFacts, _needs: Needs) -> Iterator[Problem]:

@@ -10,13 +10,16 @@ import os
 import shlex
 import shutil
 import signal
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.programs import ENVIRONMENT, RELOAD_SIGNAL
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change
+from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.sdk.foreign_processes import running_command
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import settings
@@ -74,6 +77,11 @@ class GenericApplication(ResourceType):
         super().__init__(resource)
         self._process: Process | None = None
         self._checks = ProgramChecks(resource, self._run_check)
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Check the command line."""
+        return command_line_verdicts(change)
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:

@@ -9,12 +9,15 @@ from __future__ import annotations
 
 import shlex
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change
+from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application.cron import CronSchedule
 from clussvc.resources.types.base import Process, Resource, ResourceType, text_property
@@ -111,6 +114,11 @@ class ScheduledTask(ResourceType):
             except ValueError as error:
                 problems.append(f"{name} is {values[name]!r}: {error}")
         return [*problems, *check_absolute(values, "CurrentDirectory")]
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Check the command line."""
+        return command_line_verdicts(change)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

@@ -32,6 +32,8 @@ from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.user_input.programs import RELOAD_SIGNAL, SECRET_ENVIRONMENT
+from clussvc.resources.hooks.results import HostNeeds, OpenPort
+from clussvc.resources.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private
@@ -159,6 +161,11 @@ class Container(ServerType):
         if values.get("Group") and not values.get("User"):
             problems.append("Group needs User too")
         return problems + (list(settings.problems_in(values)) or list(container_files.problems_in(values)))
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the published port."""
+        return HostNeeds(ports=(OpenPort(resource.number("Port")),))
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:

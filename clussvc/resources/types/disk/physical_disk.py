@@ -15,6 +15,7 @@ import os
 import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from clussvc.linux.files import sync_directory
@@ -29,11 +30,14 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change
 from clussvc.resources.sdk.space import SpaceWatch
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.disk import layers, mount_point, properties, suspension
+from clussvc.resources.types.disk.conflicts import mount_point_conflicts, volume_group_conflicts
 from clussvc.resources.types.disk.fsck import (
     CHECK_MODES,
     check_before_mount,
@@ -158,6 +162,14 @@ class PhysicalDisk(ResourceType):
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Compare the values with the disk and with the kernel's driver, without mounting."""
         return list(properties.problems(values, trial))
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Compare the mount point and the volume group with those of other disks."""
+        if change.concerns("MountPoint"):
+            yield from mount_point_conflicts(change.new)
+        if change.concerns("Disk"):
+            yield from volume_group_conflicts(change.new)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

@@ -10,13 +10,15 @@ from __future__ import annotations
 import itertools
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.check_policy import INTERVAL_MS, needs_trial
+from clussvc.resources.check_policy import INTERVAL_MS
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.health.attempts import Attempts
@@ -138,6 +140,15 @@ class HealthCheck(ResourceType):
         return [*problems, *check_absolute(values, "CaFile")]
 
     @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Explain that a change is tried first."""
+        if change.old and not change.needs_restart and needs_trial(change.old.values, change.new.values):
+            yield Verdict.effect(
+                f"Resource {change.new.name!r} applies {', '.join(change.changed)} now where the changed check passes. "
+                "Where it does not, an online check keeps the previous values, and status reports that."
+            )
+
+    @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that this node can run the check, whatever its result would be."""
         return _configured(values).missing()
@@ -240,3 +251,10 @@ class HealthCheck(ResourceType):
 
 def _configured(values: Values) -> Check:
     return KINDS[str(values["Kind"]).strip().lower()](values)
+
+
+def needs_trial(old: Mapping[str, object], new: Mapping[str, object]) -> bool:
+    """Return whether a change of a check's complete properties could make a passing attempt fail."""
+    names = {*old, *new} - {"Interval", "Fall", "Rise", "StartPeriod", "Timeout"}
+    has_less_time = int(str(new.get("Timeout", 0))) < int(str(old.get("Timeout", 0)))
+    return has_less_time or any(old.get(name) != new.get(name) for name in names)

@@ -23,6 +23,8 @@ from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort
+from clussvc.resources.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.paths import (
     addresses,
     data_directory,
@@ -37,6 +39,7 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.messaging import upgrades
+from clussvc.resources.types.messaging.installation import rabbitmq_directory
 
 USER: Final = "rabbitmq"
 GREETING: Final = b"AMQP\0\0\x09\x01"
@@ -126,6 +129,12 @@ class MessageQueuing(ServerType):
     def check(cls, values: Values) -> Sequence[str]:
         """Check that the values can be written into the configuration file."""
         return check_single_line(values, "Folder", "Settings")
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the port, and the machine's own broker."""
+        server = HostServer(name="RabbitMQ", units=("rabbitmq-server.service",), programs=("rabbitmq-server",))
+        return HostNeeds(server=server, ports=(OpenPort(resource.number("Port")),))
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
@@ -259,7 +268,7 @@ class MessageQueuing(ServerType):
 
 def _program(name: str) -> str:
     """Return the path of a RabbitMQ program. It is not cached, because on SUSE it changes with every upgrade."""
-    return str(detect().rabbitmq_directory() / name)
+    return str(rabbitmq_directory(detect()) / name)
 
 
 def _settings(values: Values, where: Sequence[str]) -> str:

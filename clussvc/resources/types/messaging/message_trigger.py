@@ -5,12 +5,15 @@ from __future__ import annotations
 import json
 import shlex
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import ClassVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change
+from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.sdk.server import ServerType, Values
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -63,6 +66,11 @@ class MessageTrigger(ServerType):
             return () if shlex.split(str(values["CommandLine"])) else ["CommandLine names no program"]
         except ValueError as error:
             return [f"CommandLine cannot be split into words: {error}"]
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Check the command line."""
+        return command_line_verdicts(change)
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:

@@ -40,7 +40,7 @@ import threading
 import time
 from abc import abstractmethod
 from collections import deque
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final, Protocol
 
 from clussvc.linux.net import blackhole, rtnetlink, tcp_sockets
@@ -52,10 +52,14 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS, ExclusiveClaim
+from clussvc.resources.addresses import address_of
 from clussvc.resources.cloud.settings import cloud_settings
+from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.network.address_checks import address_verdicts
 from clussvc.resources.types.network.cloud.keeper import AddressKeeper
 from clussvc.resources.types.network.cloud.providers import change_problems
 from clussvc.resources.types.network.interface_check import missing_interface
@@ -197,6 +201,21 @@ class AddressType(ResourceType):
                 where = next((link.name for link in rtnetlink.links() if link.index == known.index), "an interface")
                 return f"{address} is configured on {where}"
         return ""
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Compare the address with those of the cluster, and with its subnets."""
+        return address_verdicts(change)
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the probe port at the floating address and at the node's own, because load balancers use either."""
+        address = address_of(resource)
+        own = [text for text in node.addresses if address and (":" in text) == (address.version == 6)]
+        addresses = (*resource.claimed("address"), *own[:1])
+        return HostNeeds(
+            ports=(OpenPort(resource.number("ProbePort"), "tcp", addresses, f"probe port of {resource.name}"),)
+        )
 
     def online(self) -> None:
         """Check for a duplicate, add the address, and announce it."""

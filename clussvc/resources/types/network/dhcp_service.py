@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import re
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
@@ -19,6 +19,9 @@ from typing import Any, ClassVar, Final
 from clussvc.linux.files import write_atomically
 from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
+from clussvc.resources.addresses import parse_address
+from clussvc.resources.hooks.results import HostNeeds, HostServer, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk import apparmor
 from clussvc.resources.sdk.paths import data_directory, on_disk, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, items
@@ -78,6 +81,17 @@ class DHCPService(ServerType):
         except ValueError as error:
             return [str(error)]
         return ()
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Refuse ranges that contain the cluster's own addresses."""
+        return _range_conflicts(change.new) if change.concerns("Scopes") else ()
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the machine's own server. ``ready`` checks its AppArmor profiles."""
+        units = ("kea-dhcp4-server.service", "kea-dhcp4.service")
+        return HostNeeds(server=HostServer(name="Kea", units=units, programs=("kea-dhcp4", "kea-lfc")))
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
@@ -234,3 +248,20 @@ def _scope(text: str) -> tuple[IPv4Network, dict[str, Any]]:
         "option-data": [{"name": name, "data": ",".join(data)} for name, data in options.items()],
         "reservations": [],
     }
+
+
+def _range_conflicts(server: ResourceView) -> Iterator[Verdict]:
+    reserved = {item.partition("=")[2].strip() for item in server.items("Reservations")}
+    users = {text: f"node {node.name}" for node in server.cluster.nodes for text in node.addresses}
+    users |= {
+        text: f"resource {other.name}" for other in server.cluster.resources() for text in other.claimed("address")
+    }
+    addresses = (parse_address(text) for text in users if text not in reserved)
+    used = sorted(address for address in addresses if isinstance(address, IPv4Address))
+    for first, last in re.findall(r"([0-9.]{7,15})\s*-\s*([0-9.]{7,15})", " ".join(server.items("Scopes"))):
+        low, high = parse_address(first), parse_address(last)
+        if not isinstance(low, IPv4Address) or not isinstance(high, IPv4Address):
+            continue  # ``check`` reports it.
+        if inside := [f"{address} ({users[str(address)]})" for address in used if low <= address <= high]:
+            reason = f"the range {first}-{last} contains {', '.join(inside)}; leave the cluster's addresses out of it"
+            yield Verdict.refusal("Scopes", reason)

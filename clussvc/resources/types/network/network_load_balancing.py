@@ -22,7 +22,7 @@ from __future__ import annotations
 import contextlib
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -35,10 +35,20 @@ from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import DWORD_MAX, ExclusiveClaim, PropertyKind
 from clussvc.model.resources.traits import Capability
 from clussvc.nlb.config.parameters import CLUSTER_DEFAULTS
-from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, read_properties
+from clussvc.nlb.config.properties import (
+    AGREED_PROPERTIES,
+    MASTER_REMEDY,
+    RESTART_PROPERTIES,
+    TYPE_NAME,
+    NlbProperties,
+    read_properties,
+    team_id,
+)
 from clussvc.nlb.host.control_socket import REPLY_TIMEOUT_S, HostConnection
 from clussvc.nlb.nic import interface, sysctl
 from clussvc.nlb.protocol.heartbeat import MTU_MIN
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
@@ -235,6 +245,25 @@ class NetworkLoadBalancing(ResourceType):
     def suspension_obstacle(cls, values: Mapping[str, PropertyValue]) -> str:
         """Return no obstacle: a host can always be suspended."""
         return ""
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Describe the restart that a change needs. Most changes need none."""
+        farm, names = change.new, [name for name in change.changed if name in RESTART_PROPERTIES]
+        if not names or not farm.online:
+            yield Verdict.effect("")
+            return
+        team = team_id(farm.stored)
+        members = (other for other in farm.cluster.resources(farm.type) if team_id(other.stored) == team)
+        masters = sum(member.number("Master") == 1 for member in members)
+        if team and masters != 1:
+            yield Verdict.effect(f"The team {team!r} has {masters} masters. {MASTER_REMEDY}")
+        together = farm.cluster.level < 2 or any(name in AGREED_PROPERTIES for name in names)
+        order = "together, which interrupts all clients briefly" if together else "one at a time"
+        yield Verdict.effect(
+            f"Resource {farm.name!r} needs a restart to apply {', '.join(names)}, unless its hosts already run that "
+            f"way. They restart {order}: {farm.restart_advice()}"
+        )
 
     def online(self) -> None:
         """Prepare the interface, start the host process, and wait until it participates."""

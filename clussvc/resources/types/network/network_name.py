@@ -19,7 +19,7 @@ import queue
 import shutil
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
@@ -28,6 +28,8 @@ from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.dns_records import VirtualServer, check_names, parse_server, parse_tsig_key
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change, ResourceView
 from clussvc.resources.sdk.paths import on_disk, private_run_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
@@ -188,6 +190,23 @@ class NetworkName(ResourceType):
             *(() if values.get("SecureUpdates") == 1 else check_absolute(values, "Keytab")),
             *["RequireKerberos needs a Keytab"] * keytab_missing,
         ]
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Refuse the name of a node, and warn of names that NetBIOS or Kerberos clients cannot use."""
+        resource, host = change.new, change.new.text("Name")
+        nodes = {node.name.casefold() for node in resource.cluster.nodes}
+        for name in (host, *resource.items("Aliases")) if change.sets("Name", "Aliases") else ():
+            if name.casefold() in nodes:
+                reason = "is the name of a cluster node, so clients would reach that node wherever the group runs"
+                yield Verdict.refusal("Name", f"{name} {reason}")
+        if change.sets("Name", "Aliases") and len(host) > NETBIOS_MAX:
+            seen = host[:NETBIOS_MAX].upper()
+            yield Verdict.note(
+                f"{host} is longer than {NETBIOS_MAX} characters; NetBIOS clients will see it as {seen}."
+            )
+        if change.concerns("Name") and resource.number("SecureUpdates"):
+            yield from _names_without_keys(resource)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -473,3 +492,14 @@ class NetworkName(ResourceType):
     def _texts(self, name: str) -> tuple[str, ...]:
         found = self.resource.properties.get(name) or ()
         return found if isinstance(found, tuple) else (str(found),)
+
+
+def _names_without_keys(name: ResourceView) -> Iterator[Verdict]:
+    """Warn if the name of a joined File Server differs from that of the server's computer account."""
+    joined = (server for server in name.cluster.resources("File Server", group=name.group) if server.text("Domain"))
+    accounts = [account.upper() for server in joined for account in server.items("ComputerName")]
+    host = name.text("Name").partition(".")[0]
+    if accounts and host and host.upper() not in accounts:
+        remedy = f"add HOST/{host} to that account's service principal names, or leave and join with the new name"
+        reason = f"the File Server is joined as {accounts[0]}, so Kerberos may not know {host}; {remedy}"
+        yield Verdict.doubt("Name", reason)

@@ -12,7 +12,7 @@ the service as running.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from clussvc.linux.syscalls import monotonic_ms
@@ -33,6 +33,8 @@ from clussvc.model.resources.ocf_agents import (
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change, ResourceView
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import ADOPTS, STILL_RUNNING, Finished, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
@@ -46,6 +48,7 @@ from clussvc.resources.types.ocf.actions import (
     query_agent,
     stop_after_crash,
 )
+from clussvc.resources.types.ocf.change_checks import agent_verdicts, initial_identity
 from clussvc.resources.types.ocf.claims import agent_claims
 from clussvc.resources.types.ocf.filesystem import mounted_by, release_disk
 from clussvc.resources.types.ocf.lifecycle import Lifecycle
@@ -193,6 +196,16 @@ class OcfAgent(ResourceType):
     def claims(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Claim what the parameters of a well-known agent name."""
         return list(agent_claims(agent_type(values), _agent_parameters(values)))
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Check the identity, and the properties that need a functional level."""
+        return agent_verdicts(change)
+
+    @classmethod
+    def initial_values(cls, resource: ResourceView) -> Mapping[str, PropertyValue]:
+        """Return the identity."""
+        return initial_identity(resource)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 from clussvc.admin.handlers.base import Refused, answers
 from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
-from clussvc.diagnostics.rules.primary_address import REPLICA_TYPE
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
 from clussvc.groups.replica_users import is_reader, replicas_used_by
@@ -20,6 +19,7 @@ from clussvc.operations.jobs import only_reads
 from clussvc.resources.known_types import find_type
 from clussvc.resources.replicas.exclusions import exclusions
 from clussvc.resources.types.postgresql import requests
+from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
 
 if TYPE_CHECKING:
     from clussvc.resources.types.postgresql.requests import DatabaseParts

@@ -20,7 +20,7 @@ import contextlib
 import os
 import shutil
 import signal
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final, TypeVar
 
@@ -30,11 +30,14 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.hooks.views import Change
 from clussvc.resources.replicas.modes import mode_problems
 from clussvc.resources.sdk.replication.keeper import recorded_set
 from clussvc.resources.sdk.switchover import Demotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
+from clussvc.resources.types.postgresql.config.changes import property_verdicts
 from clussvc.resources.types.postgresql.replication import blockers, promotion
 from clussvc.resources.types.postgresql.replication.catch_up import CatchUp
 from clussvc.resources.types.postgresql.replication.durability import MODE_PROPERTIES
@@ -125,6 +128,11 @@ class PostgreSQLPrimary(ResourceType):
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Refuse durability modes that contradict each other."""
         return mode_problems(values)
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Refuse properties of a later functional level."""
+        return property_verdicts(change, cls.info)
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -24,8 +24,9 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import Capability
-from clussvc.model.security.access_lists import Opening
 from clussvc.model.service_log.resource_logs import ExternalLog
+from clussvc.resources.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.property_bag import PropertyBag
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
@@ -33,9 +34,9 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
+from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, property_verdicts, replica_verdicts
 from clussvc.resources.types.postgresql.config.checks import check_programs, check_properties
 from clussvc.resources.types.postgresql.config.effects import remark_on_replica
-from clussvc.resources.types.postgresql.config.openings import hba_openings
 from clussvc.resources.types.postgresql.config.roles import RoleWorker
 from clussvc.resources.types.postgresql.config.settings import settings_problems
 from clussvc.resources.types.postgresql.config.tls import TlsWorker
@@ -189,11 +190,6 @@ class PostgreSQLReplica(ResourceType):
         self._stopping = threading.Event()
 
     @classmethod
-    def access_openings(cls, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]) -> Sequence[Opening]:
-        """Refuse to clear rules that reject clients, and mistyped networks."""
-        return list(hba_openings(old, new))
-
-    @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Check Settings and Access with the server's own programs."""
         problems = check_properties(values, trial)
@@ -220,6 +216,24 @@ class PostgreSQLReplica(ResourceType):
     def external_log(cls, values: Mapping[str, PropertyValue]) -> ExternalLog | None:
         """Return LogFile."""
         return log_file_of(values)
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Judge Access and the lists of nodes, and describe the restarts that Settings need."""
+        yield from property_verdicts(change, cls.info)
+        yield from replica_verdicts(change)
+
+    @classmethod
+    def find_problems(cls, resource: ResourceView) -> Iterable[ResourceProblem]:
+        """Report a wrong LeaderAddress, and unfinished operations."""
+        from clussvc.resources.types.postgresql.monitoring.problems import database_problems  # Monitors never need it.
+
+        return database_problems(resource)
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the port at the node's own address, and the machine's own server."""
+        return HostNeeds(server=HOST_SERVER, ports=(OpenPort(resource.number("Port"), addresses=node.addresses[:1]),))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

@@ -20,7 +20,7 @@ import re
 import signal
 import socket
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -32,12 +32,15 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
+from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.listening import require_free, require_listening
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Process, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, property_verdicts
 from clussvc.resources.types.postgresql.config.checks import check_running_server
 from clussvc.resources.types.postgresql.config.effects import remark_on_shared_disk
 from clussvc.resources.types.postgresql.config.sessions import as_options, no_timeouts
@@ -172,6 +175,16 @@ class PostgreSQL(ResourceType):
     def external_log(cls, values: Mapping[str, PropertyValue]) -> ExternalLog | None:
         """Return LogFile."""
         return log_file_of(values)
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Refuse properties of a later functional level."""
+        return property_verdicts(change, cls.info)
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the port, and the machine's own server."""
+        return HostNeeds(server=HOST_SERVER, ports=(OpenPort(resource.number("Port")),))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

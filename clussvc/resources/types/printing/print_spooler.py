@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar, Final
@@ -18,8 +18,11 @@ from typing import ClassVar, Final
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.model.security.access_lists import Opening, mistyped_network
+from clussvc.model.security.access_lists import mistyped_network
+from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk import apparmor
+from clussvc.resources.sdk.change_checks import opening
 from clussvc.resources.sdk.paths import addresses, data_directory, link_from_disk, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items, with_port
 from clussvc.resources.sdk.server_checks import missing_directory, rejection
@@ -86,20 +89,26 @@ class PrintSpooler(ServerType):
         return problems
 
     @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Refuse to drop the list of clients, and mistyped networks."""
+        before, after = items(change.old_stored, "Clients"), items(change.new.stored, "Clients")
+        is_blank = change.new.stored.get("Clients") and "Clients" in change.changed
+        if not after and (before or is_blank):
+            return [opening("Clients", "without it, all local networks could print; name them, or 127.0.0.1 for none")]
+        problems = [problem for client in after if client not in before and (problem := mistyped_network(client))]
+        return [opening("Clients", problem) for problem in problems]
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the port, and the machine's own server. ``ready`` checks its AppArmor profile."""
+        server = HostServer(name="CUPS", units=("cups.service",), programs=("cupsd",))
+        return HostNeeds(server=server, ports=(OpenPort(resource.number("Port")),))
+
+    @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that CUPS is installed, that its port is free, and that AppArmor lets it use its files."""
         denial = _denial(Path(str(values["DefaultSpoolDirectory"])), apparmor.ANY_RUNTIME_DIRECTORY)
         return [*super().ready(values), *filter(None, [denial])]
-
-    @classmethod
-    def access_openings(cls, old: Values, new: Values) -> Sequence[Opening]:
-        """Refuse to drop the list of clients, and mistyped networks."""
-        before, after = items(old, "Clients"), items(new, "Clients")
-        is_blank = new.get("Clients") and new["Clients"] != old.get("Clients")
-        if not after and (before or is_blank):
-            return [Opening("Clients", "without it, all local networks could print; name them, or 127.0.0.1 for none")]
-        problems = [problem for client in after if client not in before and (problem := mistyped_network(client))]
-        return [Opening("Clients", problem) for problem in problems]
 
     @classmethod
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:

@@ -33,6 +33,8 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.spelling import closest_name
+from clussvc.resources.hooks.results import HostNeeds
+from clussvc.resources.hooks.views import NodeView, ResourceView
 from clussvc.resources.replicas.durability import CommitRule
 from clussvc.resources.replicas.modes import NODE_PROPERTIES
 from clussvc.resources.replicas.replica_lag import Observation
@@ -45,6 +47,7 @@ from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.replica_type import ReplicaType
 from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
 from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script
+from clussvc.resources.types.script.ready_scripts import script_needs
 from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
 from clussvc.resources.types.script.suspension import is_declared, obstacle_in
 from clussvc.resources.value_rules import check_absolute
@@ -261,6 +264,11 @@ class GenericScript(ReplicaType):
         except BaseException as error:
             reason = explain(error, str(values["ScriptFilepath"]))
             raise ClusterError(CANNOT_CHECK, f"check_config of the script failed: {reason}") from error
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Return the needs of the ready-made scripts."""
+        return script_needs(resource)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

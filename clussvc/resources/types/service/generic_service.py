@@ -17,7 +17,7 @@ import contextlib
 import shlex
 import subprocess
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -26,6 +26,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
+from clussvc.resources.hooks.results import HostNeeds, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import config_check
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
@@ -86,6 +88,22 @@ class GenericService(ResourceType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._unit: SystemdUnit | None = None
+
+    @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Check the quoting of StartupParameters."""
+        try:
+            shlex.split(change.new.text("StartupParameters"))
+        except ValueError as error:
+            yield Verdict.refusal("StartupParameters", f"it cannot be split into arguments: {str(error).lower()}")
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the unit."""
+        try:
+            return HostNeeds(units=tuple(map(systemctl.unit_name, resource.items("ServiceName"))))
+        except ClusterError:
+            return HostNeeds()  # The readiness check reports an invalid name.
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

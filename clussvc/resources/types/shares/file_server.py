@@ -11,13 +11,14 @@ time, so CTDB is not used.
 from __future__ import annotations
 
 import functools
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources import domains
-from clussvc.model.security.access_lists import Opening
+from clussvc.resources.hooks.results import HostNeeds, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import ResourceTypeInfo
@@ -27,8 +28,12 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.domain import member
 from clussvc.resources.types.shares.smb_conf import problem_with_path
 from clussvc.resources.types.shares.smb_options import server as server_options
+from clussvc.resources.types.shares.smb_options.changes import (
+    samba_needs,
+    samba_verdicts,
+    share_conflicts,
+)
 from clussvc.resources.types.shares.smb_options.checks import missing_modules
-from clussvc.resources.types.shares.smb_options.openings import smb_openings
 from clussvc.resources.types.shares.smb_options.properties import SERVER_PROPERTIES, server_problems
 from clussvc.resources.types.shares.smb_server import (
     PORT,
@@ -68,15 +73,21 @@ class FileServer(ResourceType):
         return (*found, *domains.problems(values), *server_problems(values))
 
     @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Judge the settings, also by the features of the shares."""
+        yield from share_conflicts(change.new)
+        yield from samba_verdicts(change)
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Return Samba's needs."""
+        return samba_needs(resource)
+
+    @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Samba and its modules are installed, and that nothing listens on port 445 at all addresses."""
         found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
         return (*(f"{reason}: {REMEDY}" for reason in found), *missing_modules(values), *member.ready(values))
-
-    @classmethod
-    def access_openings(cls, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]) -> Sequence[Opening]:
-        """Refuse to drop a list of hosts."""
-        return list(smb_openings(old, new))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

@@ -10,15 +10,16 @@ import contextlib
 import functools
 import hashlib
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.linux.storage.mounts import Mount, mount_over
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.security.access_lists import Opening
 from clussvc.model.states import StateChangeReason
+from clussvc.resources.hooks.results import HostNeeds, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
@@ -33,7 +34,11 @@ from clussvc.resources.types.shares.durability import directory_risk
 from clussvc.resources.types.shares.file_server import STOP_GRACE_MS, FileServer
 from clussvc.resources.types.shares.implicit_server import ServerUser
 from clussvc.resources.types.shares.smb_options import checks, lines
-from clussvc.resources.types.shares.smb_options.openings import smb_openings
+from clussvc.resources.types.shares.smb_options.changes import (
+    local_account_notes,
+    samba_needs,
+    samba_verdicts,
+)
 from clussvc.resources.types.shares.smb_options.properties import SHARE_PROPERTIES, share_problems
 from clussvc.resources.types.shares.smb_options.server import RELOAD_TIMEOUT_MS
 from clussvc.resources.types.shares.smb_server import (
@@ -152,15 +157,22 @@ class FileShare(ResourceType):
         return (*smb_conf.problems(values), *share_problems(values), *FileServer.check(_of_own_server(values)))
 
     @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Judge the settings, and the accounts in Security."""
+        yield from samba_verdicts(change)
+        if "Security" in change.changed:
+            yield from local_account_notes(change.new)
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Return Samba's needs."""
+        return samba_needs(resource)
+
+    @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Samba and its modules are installed, and that the users and groups of the access list exist."""
         unknown = _unknown_accounts(values, in_domain=None)
         return (*FileServer.ready(_of_own_server(values)), *checks.missing_modules(values), *unknown)
-
-    @classmethod
-    def access_openings(cls, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]) -> Sequence[Opening]:
-        """Refuse to drop a list of users or hosts."""
-        return list(smb_openings(old, new))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

@@ -12,7 +12,7 @@ survive a failover:
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -21,7 +21,8 @@ from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage.mounts import mount_at
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.security.access_lists import Opening
+from clussvc.resources.hooks.results import HostNeeds, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server import current_values
 from clussvc.resources.sdk.server_checks import missing_directory
@@ -30,6 +31,7 @@ from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.nfs.access import Kind, Level, Rule, Squash, by_precedence, from_exports
+from clussvc.resources.types.shares.nfs.changes import nfs_needs, nfs_verdicts
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import (
     MANAGE_GROUPS,
@@ -39,7 +41,6 @@ from clussvc.resources.types.shares.nfs.common import (
     nfs_responds,
     server_name,
 )
-from clussvc.resources.types.shares.nfs.openings import nfs_openings
 from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
 
 PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
@@ -124,16 +125,21 @@ class KernelNFSShare(ResourceType):
         return problems
 
     @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Judge the directories and the lists of clients."""
+        return nfs_verdicts(change)
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Return the needs of an NFS server."""
+        return nfs_needs(resource)
+
+    @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the programs are installed and the kernel's server is not in use."""
         if problems := missing(programs=PROGRAMS):
             return (f"{problems[0]}: install the package {package_hint('nfs-kernel-server')}",)
         return (ALREADY_RUNNING,) if _nfsd_is_running() else ()
-
-    @classmethod
-    def access_openings(cls, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]) -> Sequence[Opening]:
-        """Refuse to drop a list of clients."""
-        return list(nfs_openings(old, new))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

@@ -19,7 +19,7 @@ import os
 import platform
 import signal
 import socket
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -31,7 +31,8 @@ from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
-from clussvc.model.security.access_lists import Opening
+from clussvc.resources.hooks.results import HostNeeds, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses, on_disk, private_run_directory
 from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS, current_values
 from clussvc.resources.sdk.server_checks import missing_directory
@@ -44,6 +45,7 @@ from clussvc.resources.types.shares.domain.member import repair_namespaces, requ
 from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.durability import has_durable_directories
 from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, version3
+from clussvc.resources.types.shares.nfs.changes import nfs_needs, nfs_verdicts
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import nfs_responds, server_name
 from clussvc.resources.types.shares.nfs.export_ids import Export, ExportIds
@@ -56,7 +58,6 @@ from clussvc.resources.types.shares.nfs.ganesha_check import (
 )
 from clussvc.resources.types.shares.nfs.ganesha_conf import IDMAP_FILE, Instance, render, unreadable_networks
 from clussvc.resources.types.shares.nfs.lookup import exported
-from clussvc.resources.types.shares.nfs.openings import nfs_openings
 from clussvc.resources.types.shares.nfs.properties import PROPERTIES, ServerProperties, parse
 from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
 
@@ -118,6 +119,16 @@ class NFSShare(ResourceType):
         return ()
 
     @classmethod
+    def check_change(cls, change: Change) -> Iterable[Verdict]:
+        """Judge the directories and the lists of clients."""
+        return nfs_verdicts(change)
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Return the needs of an NFS server."""
+        return nfs_needs(resource)
+
+    @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Ganesha is installed, and that nothing listens on its ports at the wildcard address."""
         found = missing(programs=(PROGRAM,), ports=(NFS_PORT,), address="127.0.0.1")
@@ -126,11 +137,6 @@ class NFSShare(ResourceType):
             if (properties := parse(values)).version3:
                 problems += version3.obstacles(properties, WILDCARD_TEST_ADDRESS)
         return problems
-
-    @classmethod
-    def access_openings(cls, old: Mapping[str, PropertyValue], new: Mapping[str, PropertyValue]) -> Sequence[Opening]:
-        """Refuse to drop a list of clients."""
-        return list(nfs_openings(old, new))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

@@ -35,11 +35,12 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.vm import disks as qemu_disks
+from clussvc.resources.types.vm.emulator import qemu, qemu_panic_device
 from clussvc.resources.types.vm.guest_probe import EVENT_SOCKET, ProbeAction, ProbeOutage, ResetWatch
 from clussvc.resources.types.vm.migration import HANDSHAKE_PROPERTY, QemuMigration
 from clussvc.resources.types.vm.qmp import SOCKET, qmp_command
 
-QEMU: Final = detect().qemu()
+QEMU: Final = qemu(detect())
 PROBE_CONNECT_TIMEOUT_S: Final = 3.0
 PROBE_TIMEOUT_S: Final = 300
 STOP_GRACE_MS: Final = 5_000
@@ -269,7 +270,7 @@ class VirtualMachine(ServerType):
     def _options(self) -> Iterator[str]:
         yield from ("-nodefaults", "-no-user-config", "-no-shutdown", "-display", "none", "-sandbox", "on")
         yield from ("-machine", _model(self.values), "-accel", self.text("Accelerator"))
-        yield from ("-device", detect().qemu_panic_device(), *_default_cpu(self.values))
+        yield from ("-device", qemu_panic_device(detect()), *_default_cpu(self.values))
         yield from ("-m", self.text("MemoryMB"), "-smp", self.text("Processors"))
         yield from ("-qmp", f"unix:{SOCKET},server=on,wait=off")
         yield from ("-qmp", f"unix:{EVENT_SOCKET},server=on,wait=off")

@@ -20,13 +20,12 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 from clussvc.model.config import INSTANCE_SIGN, Resource
-from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.service_log.resource_logs import LogEntry
 from clussvc.model.user_input.text import readable
 from clussvc.ports import ClusterAccess
+from clussvc.resources.hooks.calls import HookCall
 from clussvc.resources.monitor.logs.store import StoredLog, resource_of, store_directory
-from clussvc.resources.types.catalogue import built_in_type
 from clussvc.service.queries.resource_logs.journal import UnitJournal
 from clussvc.service.queries.resource_logs.log_file import LogFile
 
@@ -140,18 +139,14 @@ def _find_logs(access: ClusterAccess, run: Path, wanted: set[ResourceId]) -> dic
                 logs[stored] = StoredLog(directory, stored)
     for resource in (config.resources[key] for key in sorted(wanted) if key in config.resources):
         is_elsewhere = resource.instance_of is not None and config.groups[resource.group].owned != access.node_id()
-        external = None if is_elsewhere else _external_log(resource)
+        external = None if is_elsewhere else _external_log(access, resource)
         if external is not None:
             logs[f"{resource.id}{INSTANCE_SIGN}external"] = external
     return logs
 
 
-def _external_log(resource: Resource) -> Log | None:
-    try:
-        kind = built_in_type(resource.type)
-    except (ImportError, ClusterError):
-        return None  # The type cannot have run on this node.
-    external = kind.external_log(resource.private) if kind is not None else None
+def _external_log(access: ClusterAccess, resource: Resource) -> Log | None:
+    external = access.call_hook(access.config(), HookCall(hook="external_log", resources=(resource,)))[0].log
     if external is None:
         return None
     return UnitJournal(external.name) if external.kind == "unit" else LogFile(Path(external.name))

@@ -11,11 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.diagnostics.validate.host.server_files import server_files
+from clussvc.diagnostics.validate.host.needs import node_needs
+from clussvc.global_update.apply.resource_types import with_types
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ProviderSpec
 from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
 from clussvc.setup.host_check import missing_rules
 from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, rejected
 from tests.adapters.resources.types.container import test_container as containers
@@ -23,6 +24,8 @@ from tests.adapters.resources.types.messaging import test_message_queuing as mes
 from tests.adapters.resources.types.network import test_dhcp_service as dhcp
 from tests.adapters.resources.types.printing import test_print_spooler as printing
 from tests.adapters.resources.types.script import test_ready_scripts as scripts
+from tests.unit.groups.samples import cluster, group, resource
+from tests.unit.resources.hooks.samples import call_hook
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.skipif("CLUSSVC_APPARMOR" not in os.environ, reason="runs only in script/test-kernels")
@@ -132,7 +135,12 @@ def test_special_characters_in_a_directory_are_escaped():
 
 def allow(site, run_directory, server, **values):
     """Add the rules that host validation prints for a server, and return the programs that needed some."""
-    files = list(server_files(server, values, str(site.disk)))
+    kind = "File Share" if server == "Samba" else "Generic Script"
+    values |= {} if server == "Samba" else {"ScriptFilepath": f"/{server.lower()}.py"}
+    disk = resource("disk", "G", type="Physical Disk", private={"MountPoint": str(site.disk)})
+    config = cluster(group("G", 1), disk, resource("server", "G", type=kind, private=values, depends_on=("disk",)))
+    config = with_types(config, built_in_declarations())
+    files = node_needs(config, config.nodes[1], call_hook).servers.values()
     found = missing_rules(files, run_directory.parent)
     follow(found.values())
     assert not missing_rules(files, run_directory.parent)

@@ -7,12 +7,12 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.validate.resource_findings import property_findings
 from clussvc.global_update.result import with_resources
 from clussvc.metrics.replication import replication_families
 from cluster_cli.output.overview import replication_of
 from tests.unit.diagnostics.samples import MEMBER, healthy, report
 from tests.unit.groups.test_promotion import world_of
+from tests.unit.resources.hooks import samples
 
 
 def with_agent(config, name, **private):
@@ -53,7 +53,7 @@ def test_a_group_shows_the_addresses_that_its_agents_add(private, expected):
 
 def test_validation_reports_agents_that_cannot_replicate():
     def findings(config, name, agent, *meta):
-        found = property_findings(with_agent(config, name, Agent=agent, MetaAttributes=meta))
+        found = samples.findings(with_agent(config, name, Agent=agent, MetaAttributes=meta))
         return "".join(each.sentence for each in found)
 
     assert "no Leadership promotes it" in findings(healthy(), "SITE", "pgsqlms")

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.domain_accounts import local_account_notes
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources import domains
 from clussvc.resources.types.shares.domain import accounts, joining, keytab, membership
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.file_server import FileServer
 from tests.unit.groups.samples import cluster, group, resource
+from tests.unit.resources.hooks.samples import verdicts
 
 JOINED = {"Domain": "ad.example.com", "ComputerName": "FS1"}
 MEMBER = Membership(domain="ad.example.com", workgroup="AD", computer="FS1", mapping=domains.settings_of({}).mapping)
@@ -93,10 +93,14 @@ def test_a_range_with_local_ids_gets_a_note(tmp_path):
 
 def test_local_names_on_a_joined_server_get_a_note():
     def notes(fields, server=JOINED, depends_on=()):
-        config = cluster(group("FILES", 1), resource("server", "FILES", type="File Server", private=server))
+        config = cluster(
+            group("FILES", 1),
+            resource("server", "FILES", type="File Server", private=server),
+            resource("disk", "FILES"),
+        )
         private = {"Security": tuple(fields.split(","))}
         share = resource("team", "FILES", type="File Share", private=private, depends_on=depends_on)
-        return list(local_account_notes(config, share))
+        return [verdict.text for verdict in verdicts(config, share, "Security")]
 
     fields = "Everyone,grant,R,anna@ad.example.com,grant,C,@staff,deny,F"
     (note,) = notes(fields)

@@ -4,14 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.change_effects import effect_notes
-from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.checks.type_values import _quoting_hint
-from clussvc.diagnostics.validate.resource_findings import property_findings
-from clussvc.global_update.updates import SetResourceProperties
-from clussvc.resources.mistakes import mistakes_of
 from clussvc.resources.types.catalogue import built_in_type
 from tests.unit.groups.samples import cluster, group, resource
+from tests.unit.resources.hooks.samples import findings, refusals, verdicts
 
 
 @pytest.mark.parametrize(
@@ -22,11 +18,11 @@ def test_a_server_cannot_rule_out_a_feature_of_its_share(change, feature):
         server = resource("server", "FILES", type="File Server", private={})
         share = resource("public", "FILES", type="File Share", private={feature: value}, depends_on=depends_on)
         config = replace(cluster(group("FILES", 1), server, share), level=2)
-        return mistake_refusal(config, SetResourceProperties(resource=server.id, private=change), [])
+        return refusals(config, replace(server, private=change), *change)
 
-    message = refusal(1, ("server",)).message
+    (message,) = refusal(1, ("server",))
     assert "share 'public'" in message and feature in message
-    assert refusal(0, ("server",)) is None and refusal(1, ()) is None
+    assert [] == refusal(0, ("server",)) == refusal(1, ())
 
 
 @pytest.mark.parametrize(
@@ -43,7 +39,9 @@ def test_a_change_of_the_anonymous_nfs_user_gets_a_note(old, new, expected):
         resource("nfs", "FILES", type="NFS Share", private={"ShareName": "data", "Path": "data", "ShareAccess": each})
         for each in (old, new)
     )
-    notes = [each for each in effect_notes(cluster(group("FILES", 1), before), after, {}) if "anonymous" in each]
+    notes = [
+        each.text for each in verdicts(cluster(group("FILES", 1), before), after, "ShareAccess") if each.kind == "note"
+    ]
 
     assert bool(expected) == bool(notes) and expected in "".join(notes)
 
@@ -54,7 +52,7 @@ def test_only_a_new_option_of_a_samba_module_gets_a_note():
         resource("share", "FILES", type="File Share", private={"Settings": each})
         for each in (old, (*old, "oplocks = no", "full_audit:success = mkdir"))
     )
-    note = next(effect_notes(cluster(group("FILES", 1), before), after, {}))
+    note = verdicts(cluster(group("FILES", 1), before), after, "Settings")[0].text
 
     assert "Samba cannot check full_audit:success. Connect" in note
 
@@ -78,14 +76,14 @@ def test_a_share_with_the_secrets_of_samba_gets_a_warning(kind, path, is_exposed
     after = replace(before, private={"Path": path})
     old, new = (cluster(group("FILES", 1), disk, server, each) for each in (before, after))
 
-    assert is_exposed == ("keeps passwords" in "".join(effect_notes(old, after, {})))
-    assert is_exposed == any("keeps passwords" in each.sentence for each in property_findings(new))
+    assert is_exposed == any("keeps passwords" in each.text for each in verdicts(old, after, "Path"))
+    assert is_exposed == any("keeps passwords" in each.sentence for each in findings(new))
 
 
 @pytest.mark.parametrize(("host", "is_doubtful"), [("fs1", False), ("FS7", True)])
 def test_renaming_a_joined_server_in_the_dns_gets_a_warning(host, is_doubtful):
     server = resource("server", "FILES", type="File Server", private={"Domain": "ad.example", "ComputerName": "FS1"})
     name = resource("name", "FILES", type="Network Name", private={"Name": host, "SecureUpdates": 1})
-    found = mistakes_of(cluster(group("FILES", 1), server, name), name, ["Name"])
+    found = verdicts(cluster(group("FILES", 1), server, name), name)
 
-    assert [False] * is_doubtful == [each.certain for each in found]
+    assert ["warning"] * is_doubtful == [each.kind for each in found]

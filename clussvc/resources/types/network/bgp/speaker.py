@@ -16,6 +16,8 @@ from typing import Any, ClassVar, Final
 from clussvc.linux.files import write_atomically
 from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
+from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort
+from clussvc.resources.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.server import ServerType, Values, items
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource
@@ -82,6 +84,13 @@ class BgpSpeaker(ServerType):
         if 0 < int(str(values["BfdInterval"])) < 10:
             problems.append(f"BfdInterval is {values['BfdInterval']} ms; give at least 10, or 0 to turn BFD off")
         return problems
+
+    @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the port of BFD. BGP needs none, because the node can open its sessions itself."""
+        bfd = OpenPort(3784, "udp", node.addresses[:1], f"BFD of {resource.name}")
+        server = HostServer(name="BIRD", units=("bird.service",), programs=("bird",))
+        return HostNeeds(server=server, ports=(bfd,) if resource.number("BfdInterval") else ())
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:

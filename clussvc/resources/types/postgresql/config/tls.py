@@ -40,12 +40,25 @@ class TlsWorker(Worker):
     """Turns TLS on, reloads renewed certificates, and warns of unusable ones."""
 
     properties = (
-        PropertyInfo(name="TlsCertificate", kind="S", doc="The node's certificate file, for server and client use."),
-        PropertyInfo(name="TlsKey", kind="S", doc="The path of the unencrypted key of TlsCertificate."),
         PropertyInfo(
-            name="TlsAuthority", kind="S", doc="A CA file. If set, nodes must verify each other's certificates with it."
+            name="TlsCertificate",
+            kind="S",
+            per_node=True,
+            doc="The node's certificate file, for server and client use.",
         ),
-        PropertyInfo(name="TlsServerName", kind="S", doc="The name in all certificates. The default is LeaderAddress."),
+        PropertyInfo(name="TlsKey", kind="S", per_node=True, doc="The path of the unencrypted key of TlsCertificate."),
+        PropertyInfo(
+            name="TlsAuthority",
+            kind="S",
+            per_node=True,
+            doc="A CA file. If set, nodes must verify each other's certificates with it.",
+        ),
+        PropertyInfo(
+            name="TlsServerName",
+            kind="S",
+            per_node=True,
+            doc="The name in all certificates. The default is LeaderAddress.",
+        ),
     )
     interval_s = 5.0
 

@@ -12,13 +12,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import replace_file
-from clussvc.linux.host.distribution import package_hint
+from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.checks import LIBRARY_DIRECTORIES, harmful_settings, reasons_in
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration.tools import installed_version, scratch_directory, settings_text
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import find_programs, version_of
+from clussvc.resources.types.postgresql.server.installation import server_package
 
 PROGRAMS: Final = ("psql", "pg_basebackup", "pg_rewind", "pg_controldata", "pg_resetwal")
 SPARE_BYTES: Final = 64 << 20
@@ -30,7 +31,7 @@ def require_programs(context: Job, given: str, version: str, *more: str) -> Path
     try:
         programs = find_programs(given, version)
     except ClusterError as error:
-        remedy = f"Install {package_hint(f'postgresql-{version}')}, or give --programs"
+        remedy = f"Install {server_package(detect(), str(version))}, or give --programs"
         raise ClusterError(error.code, f"PostgreSQL {version} is not installed. {remedy}") from error
     installed = installed_version(context, programs)
     if re.split(r"\D", installed)[0] != version:

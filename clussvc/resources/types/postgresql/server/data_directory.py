@@ -20,6 +20,7 @@ from clussvc.linux.storage.free_space import free_space
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Resource
+from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
 from clussvc.resources.value_rules import check_absolute
 
 INSTALL_ROOT: Final = "/usr/lib/postgresql"
@@ -89,7 +90,7 @@ def find_programs(given: str, wanted: str = "") -> Path:
     if given:
         return Path(given)
     host = detect()
-    known = host.postgresql_directories()
+    known = postgresql_directories(host)
     versions = list(known)
     if not versions:
         searched = f" (nothing is in {INSTALL_ROOT})" if host.family in (Family.DEBIAN, Family.UBUNTU) else ""
@@ -102,7 +103,7 @@ def find_programs(given: str, wanted: str = "") -> Path:
         raise ClusterError(
             "program-not-found",
             f"the data directory is from PostgreSQL {wanted}, but this node has {', '.join(versions)}: install "
-            f"{host.package_hint(f'postgresql-{wanted}')} here, or upgrade the data with pg_upgrade",
+            f"{server_package(host, wanted)} here, or upgrade the data with pg_upgrade",
         )
     return known[wanted or versions[-1]]
 

@@ -6,7 +6,8 @@ import ipaddress
 from collections.abc import Iterator, Mapping, Sequence
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.security.access_lists import Opening, lifted_restriction
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.sdk.change_checks import lifted_restriction, opening
 from clussvc.resources.types.shares.nfs.access import NO_ADDRESS, Kind, Level, Rule, from_exports
 from clussvc.resources.types.shares.nfs.common import access_of, items
 from clussvc.resources.types.shares.nfs.properties import shares
@@ -16,13 +17,13 @@ _Lists = dict[str, tuple[str, Sequence[Rule]]]
 _NUMERIC = frozenset((Kind.ADDRESS, Kind.NETWORK))
 
 
-def nfs_openings(old: Values, new: Values) -> Iterator[Opening]:
+def nfs_openings(old: Values, new: Values) -> Iterator[Verdict]:
     """Yield the ways in which a change opens a share. Raises ValueError for an invalid list."""
     before, after = _lists(old), _lists(new)
     stored = {rule.client for _, rules in before.values() for rule in rules}
     for share, (name, rules) in after.items():
         for client in sorted({rule.client for rule in rules} & NO_ADDRESS - stored):
-            yield Opening(
+            yield opening(
                 name, f"no client has the address {client.partition('/')[0]}; name the clients, or write * for all"
             )
         earlier = before[share][1] if share in before else ()
@@ -34,7 +35,7 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Opening]:
             if lifted.client in clients:
                 is_certain = wider.kind is Kind.EVERYONE or {wider.kind, lifted.kind} <= _NUMERIC
                 remedy = "list it first to keep its restriction, or else remove it"
-                yield Opening(name, f"{reason}; {remedy}", refused=is_certain)
+                yield opening(name, f"{reason}; {remedy}", refused=is_certain)
             else:
                 yield lifted_restriction(name, reason, adds_entries=bool(added) and wider in earlier)
         if name != "Access" or items(new, name) not in ((), items(old, name)):
@@ -45,10 +46,10 @@ def nfs_openings(old: Values, new: Values) -> Iterator[Opening]:
             continue
         if not items(new, name):
             remedy = "list its clients, or write Access=Everyone,grant,C to open it"
-            yield Opening(former[0][0], f"without a list, every client could write to /{share}; {remedy}")
+            yield opening(former[0][0], f"without a list, every client could write to /{share}; {remedy}")
         elif share in before:
             remedy = "list its clients, or change Access in the same command"
-            yield Opening(
+            yield opening(
                 former[0][0], f"without a list of its own, /{share} would admit the clients of Access; {remedy}"
             )
 

@@ -7,7 +7,9 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.resources.samba_settings import by_key, is_false, key_of
-from clussvc.model.security.access_lists import NOBODY, Opening, lifted_restriction, mistyped_network
+from clussvc.model.security.access_lists import NOBODY, mistyped_network
+from clussvc.resources.hooks.results import Verdict
+from clussvc.resources.sdk.change_checks import lifted_restriction, opening
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.smb_options.properties import Values, settings_of
 
@@ -17,7 +19,7 @@ _ALL_HOSTS: Final = frozenset(("all", "0.0.0.0/0", "0.0.0.0/0.0.0.0"))
 _LIMITS: Final = {"invalid users": "denied", "read list": "limited to reading"}
 
 
-def smb_openings(old: Values, new: Values) -> Iterator[Opening]:
+def smb_openings(old: Values, new: Values) -> Iterator[Verdict]:
     """Yield the restrictions that a change removes. Samba takes an empty list for none."""
     before, after = (by_key((*smb_conf.access_of(values).lines(), *settings_of(values))) for values in (old, new))
     given = after if new.get("Security") else by_key(settings_of(new))
@@ -25,14 +27,14 @@ def smb_openings(old: Values, new: Values) -> Iterator[Opening]:
     yield from _host_openings(before, after)
     if not new.get("Security") and not _names(after, "valid users"):
         if "validusers" in after and "validusers" not in before:
-            yield Opening("Settings", f"an empty 'valid users' admits every user; {_REMEDY}")
+            yield opening("Settings", f"an empty 'valid users' admits every user; {_REMEDY}")
         if _names(before, "valid users"):
-            yield Opening(name, f"without a list of users, every user would have access; {_REMEDY}")
+            yield opening(name, f"without a list of users, every user would have access; {_REMEDY}")
     admitted = _names(after, "valid users")
     could_write = admitted and admitted <= _names(before, "write list")
     if _is_read_only(before) and not could_write and not given.keys() & {"readonly", "writeable"}:
         remedy = "keep the restriction, or allow that with Security or with 'read only = no' in Settings"
-        yield Opening(name, f"{_listed(admitted) or 'every user'} could write; {remedy}")
+        yield opening(name, f"{_listed(admitted) or 'every user'} could write; {remedy}")
     added = {who for _, who in _user_entries(new) - _user_entries(old)}
     for parameter, limit in _LIMITS.items():
         users = _freed_users(before, after, parameter)
@@ -43,7 +45,7 @@ def smb_openings(old: Values, new: Values) -> Iterator[Opening]:
             yield lifted_restriction(name, f"{freed} will no longer be {limit}", adds_entries=is_side_effect)
         else:
             remedy = f"keep the restriction, or lift it with an empty '{parameter} =' in Settings"
-            yield Opening(name, f"{freed} would no longer be {limit}; {remedy}")
+            yield opening(name, f"{freed} would no longer be {limit}; {remedy}")
 
 
 def _user_entries(values: Values) -> set[tuple[str, str]]:
@@ -68,18 +70,18 @@ def _freed_users(before: _Lines, after: _Lines, parameter: str) -> set[str]:
     return freed if has_groups or not admitted else freed & admitted
 
 
-def _host_openings(before: _Lines, after: _Lines) -> Iterator[Opening]:
+def _host_openings(before: _Lines, after: _Lines) -> Iterator[Verdict]:
     allowed, denied = _names(after, "hosts allow"), _names(after, "hosts deny")
     for host in sorted(allowed - _names(before, "hosts allow")):
         if problem := mistyped_network(host):
-            yield Opening("Settings", problem)
+            yield opening("Settings", problem)
     is_open = _admits_unlisted(after) and not allowed & _ALL_HOSTS
     if is_open and not allowed and not _admits_unlisted(before):
-        yield Opening("Settings", "all other hosts could connect; keep the list, or write 'hosts allow = ALL'")
+        yield opening("Settings", "all other hosts could connect; keep the list, or write 'hosts allow = ALL'")
     if is_open and allowed and (allowed, denied) != (_names(before, "hosts allow"), _names(before, "hosts deny")):
         reason = "with both 'hosts allow' and 'hosts deny', Samba admits every host that is on neither list"
         remedy = "write only 'hosts allow = NETWORK EXCEPT HOST', where NETWORK may be ALL"
-        yield Opening("Settings", f"{reason}; {remedy}", refused=not _admits_unlisted(before))
+        yield opening("Settings", f"{reason}; {remedy}", refused=not _admits_unlisted(before))
     if freed := _listed(_excluded(before) - _excluded(after) - allowed - _ALL_HOSTS):
         if after.keys() & {"hostsallow", "hostsdeny"}:
             added = (allowed - _names(before, "hosts allow")) | (_excluded(after) - _excluded(before))
@@ -87,7 +89,7 @@ def _host_openings(before: _Lines, after: _Lines) -> Iterator[Opening]:
                 "Settings", f"{freed} will no longer be excluded", adds_entries=bool(added - _ALL_HOSTS)
             )
         else:
-            yield Opening("Settings", f"{freed} could connect; keep the list, or write 'hosts allow = ALL'")
+            yield opening("Settings", f"{freed} could connect; keep the list, or write 'hosts allow = ALL'")
 
 
 def _admits_unlisted(lines: _Lines) -> bool:

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.diagnostics.validate.resource_findings import property_findings
 from clussvc.global_update.result import with_resources
 from tests.unit.diagnostics.samples import healthy
+from tests.unit.resources.hooks.samples import findings
 
 OPLOCKS, LATE, ACLS = "SMB clients cache", "see changes by SMB clients late", "not bound by Windows ACLs"
 NO_ATTRIBUTES, NO_LISTINGS = "/data:attr_expiration_time = 0", "MDCACHE.Dir_Chunk=0"
@@ -25,7 +25,7 @@ def risks(smb, nfs, nfs_type="NFS Share"):
         made("SMB", "File Share", {"ShareName": "data", "Path": "data", **smb}, "Server"),
         made("NFS", nfs_type, {"ShareName": "data", "Path": "data", **nfs}, "Disk"),
     ]
-    text = "".join(each.sentence for each in property_findings(with_resources(config, resources)))
+    text = "".join(each.sentence for each in findings(with_resources(config, resources)))
     return {each for each in (OPLOCKS, LATE, ACLS) if each in text}
 
 

@@ -1,0 +1,67 @@
+"""What the PostgreSQL types have to say about a change, and what the server needs from the host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from clussvc.model.resources.config_check import Remark
+from clussvc.model.resources.durability import node_entries
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.suggestions import command
+from clussvc.resources.hooks.results import HostServer, Verdict
+from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resources.sdk.change_checks import access_verdicts
+from clussvc.resources.types.postgresql.config.openings import hba_openings
+
+HOST_SERVER: Final = HostServer(name="PostgreSQL", units=("postgresql.service",), programs=("postgres",))
+_OF_LEVEL_1: Final[Mapping[str, str]] = {
+    "PostgreSQL": "DataFolder Port User StopMode HealthQuery HealthDatabase ProgramFolder Version Initialize",
+    "PostgreSQL Copy": "Folder LeaderAddress Password Port User Settings Access Readable KeepMB ProgramFolder",
+    "PostgreSQL Leader": "Of Initialize Asynchronous Timeline",
+    "PostgreSQL Reader": "Folder Port User",
+}
+"""The properties that every node of a cluster below functional level 2 knows."""
+_NODE_LISTS: Final = ("NeverSynchronous", "NeverPromoted", "Delays")
+
+
+def property_verdicts(change: Change, info: TypeDeclaration) -> Iterator[Verdict]:
+    """Refuse a new value that older nodes do not know, or that names an unknown node."""
+    resource = change.new
+    if resource.cluster.level < 2 and info.name in _OF_LEVEL_1:
+        if change.sets("LeaderAddress") and not resource.text("LeaderAddress"):
+            yield Verdict.needs_level("LeaderAddress", 2, "an empty value")
+        known = (*_OF_LEVEL_1[info.name].split(), "Discard")
+        for declared in info.private:
+            if declared.name not in known and change.sets(declared.name) and declared.name in resource.values:
+                yield Verdict.needs_level(declared.name, 2)
+    nodes = [node.name for node in resource.cluster.nodes]
+    for name in filter(change.sets, _NODE_LISTS):
+        allowed = {*map(str.casefold, nodes), *node_entries(change.old_stored, name)}
+        if unknown := node_entries(resource.values, name).keys() - allowed:
+            yield Verdict.refusal(name, f"there is no node {min(unknown)!r}. Use {', '.join(nodes)}")
+
+
+def replica_verdicts(change: Change) -> Iterator[Verdict]:
+    """Judge Access, and describe a change of Settings that a reload may not apply."""
+    yield from access_verdicts(change, hba_openings)
+    if "Settings" in change.changed and not change.needs_restart and Remark.RELOADS not in change.remarks:
+        yield from map(Verdict.effect, _restart_notes(change.new, change.remarks))
+
+
+def _restart_notes(replica: ResourceView, remarks: Mapping[Remark, str]) -> Iterator[str]:
+    primary = next((primary for primary in replica.primaries() if primary.online), None)
+    lowered, restarted = remarks.get(Remark.LOWERED), remarks.get(Remark.SERVER_RESTART)
+    if restarted:
+        note = f"The replicas of {replica.name!r} restart automatically, one after the other, to apply {restarted}."
+        if primary is not None and not lowered:
+            note += f" The primary then needs a switchover: {command('group', 'move', primary.group)}"
+        yield note
+    if lowered:
+        step = f": {primary.restart_advice()}" if primary is not None else " once it runs."
+        yield (
+            f"Lowering {lowered} needs a restart of the primary on its node, not a switchover. The replicas then "
+            f"restart automatically. Restart the primary{step}"
+        )
+    if not lowered and not restarted:
+        yield f"Resource {replica.name!r} reloads Settings now. Status will name any setting that needs a restart."

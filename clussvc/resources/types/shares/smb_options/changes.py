@@ -1,0 +1,72 @@
+"""What File Server and File Share have to say about a change, and what Samba needs from the host."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from clussvc.model.resources.samba_settings import cancellations
+from clussvc.resources.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resources.sdk.change_checks import access_verdicts
+from clussvc.resources.sdk.paths import RUNTIME_ROOT
+from clussvc.resources.types.shares.overlaps import SERVER, SHARE, overlap_warnings
+from clussvc.resources.types.shares.smb_options.openings import smb_openings
+
+
+def samba_needs(resource: ResourceView) -> HostNeeds:
+    """Return the port of SMB, and the files of smbd and of the helpers that it starts, for example to list shares."""
+    server = HostServer(
+        name="Samba",
+        units=("smbd.service", "smb.service"),
+        programs=("smbd", "samba-dcerpcd", "samba-rpcd", "samba-rpcd-classic"),
+        directories=(*resource.items("StateFolder"), *resource.items("Path")),
+        patterns=(
+            FilePattern("", "smb-*/{,**}", "smb-192.0.2.1/smb.conf"),
+            FilePattern(str(RUNTIME_ROOT), "smb-*/{,**}", "smb-0/lock/locking.tdb"),
+        ),
+        checks_config=False,
+    )
+    return HostNeeds(server=server, ports=(OpenPort(445),))
+
+
+def samba_verdicts(change: Change) -> Iterator[Verdict]:
+    """Judge the lists of users and hosts, and the directories. Advise a test of new options of Samba's modules, because
+    ``testparm`` accepts any, and so does the health check.
+    """
+    yield from access_verdicts(change, smb_openings)
+    yield from overlap_warnings(change)
+    old = change.old.items("Settings") if change.old else ()
+    options = (re.match(r"(\w+:[^=]*?)\s*=", line) for line in change.new.items("Settings") if line not in old)
+    if names := ", ".join(option[1] for option in options if option):
+        subject = f"Resource {change.new.name!r}"
+        yield Verdict.note(f"{subject}: Samba cannot check {names}. Connect to a share to test the change.")
+
+
+def share_conflicts(server: ResourceView) -> Iterator[Verdict]:
+    """Refuse the values of a File Server that rule out a feature of one of its shares."""
+    for share in server.dependents(SHARE):
+        if server.number("EncryptData") and share.number("Guest"):
+            remedy = "set Guest=0 there, or set EncryptData on the other shares instead"
+            reason = f"the share {share.name!r} has guests, who cannot use encryption; {remedy}"
+            yield Verdict.refusal("EncryptData", reason)
+        # A share's EncryptData wins over the server's Settings.
+        for cancellation in cancellations(server.items("Settings"), {**share.stored, "EncryptData": 0}):
+            yield Verdict.refusal("Settings", f"in share {share.name!r}, {cancellation}")
+
+
+def local_account_notes(share: ResourceView) -> Iterator[Verdict]:
+    """Yield a note if Security has names that a joined File Server looks up on the node, and not in the domain.
+
+    A share that has no dependencies yet, as when it is created, is expected to use a File Server of its group.
+    """
+    servers = share.providers(SERVER) if share.providers() else share.cluster.resources(SERVER, group=share.group)
+    domains = [domain for server in servers for domain in server.items("Domain")]
+    names = dict.fromkeys(share.items("Security")[::3])
+    local = [who for who in names if "\\" not in who and who.casefold() != "everyone" and not who.startswith("S-1-")]
+    if domains and local:
+        spelled = (f"{'@' * who.startswith('@')}DOMAIN\\{who.lstrip('@').partition('@')[0]}" for who in local)
+        yield Verdict.note(
+            f"Resource {share.name!r}: in Security, a name without a domain ({', '.join(local)}) is a local account of "
+            f"the nodes. For accounts of {domains[0]}, write {', '.join(spelled)}, in quotes for the shell."
+        )
