@@ -1,0 +1,125 @@
+"""Only the resource types themselves name a type. Everything else asks for declared traits, or calls a hook."""
+
+from __future__ import annotations
+
+import ast
+import functools
+
+import pytest
+
+from clussvc.resources.types.catalogue import BUILT_IN
+from tests.test_layers import MODULES, is_within
+
+TYPES = "clussvc.resources.types"
+NAMES = {name.casefold() for name in BUILT_IN} | {"postgresql primary", "postgresql replica"}
+PACKAGES = {f"{TYPES}.{target.partition(':')[0].partition('.')[0]}" for target, _ in BUILT_IN.values()}
+CATALOGUE = (f"{TYPES}.catalogue", f"{TYPES}.manifests")
+
+MAY_NAME_TYPES = (
+    *PACKAGES,
+    *CATALOGUE,
+    "cluster_cli.importers",
+    "cluster_cli.lab",
+    "cluster_cli.templates",
+    # Compatibility with earlier releases and with cluster.exe.
+    "clussvc.compat",
+    "clussvc.model.aliases",
+    "cluster_cli.cluster_exe.windows",
+    # Network Load Balancing is a subsystem, which its type only starts and stops.
+    "clussvc.nlb",
+    "cluster_cli.nlb",
+)
+PROVIDER_KINDS = "clussvc.model.resources.traits"
+"""It defines the names under which any address and any disk can be requested. Types of packages can stand for them."""
+
+HOMONYMS = {
+    ("clussvc.quorum.devices.stores.objects", "container"),  # Azure's word for a bucket.
+    ("clussvc.linux.host.distribution", "postgresql"),  # A package, which users' scripts may ask about.
+}
+
+REMAINING = {
+    "clussvc.admin.deployment.omissions",
+    "clussvc.admin.document.planner",
+    "clussvc.admin.handlers.nlb",
+    "clussvc.diagnostics.rules.group_problems",
+    "clussvc.diagnostics.rules.replication",
+    "clussvc.diagnostics.status.report",
+    "clussvc.global_update.apply.farm_events",
+    "clussvc.global_update.checks.addresses",
+    "clussvc.global_update.fence_fallbacks",
+    "clussvc.groups.mirrors",
+    "clussvc.model.resources.domains",
+    "clussvc.model.resources.mirrors",
+    "clussvc.model.resources.ocf_agents",
+    "clussvc.plugin.replication",
+    "clussvc.resources.sdk.switchover",
+    "clussvc.service.agents.requests",
+    "clussvc.service.agents.server",
+    "clussvc.service.database_job_main",
+    "clussvc.service.queries.mirror_disks",
+    "clussvc.service.queries.node_query",
+    "clussvc.service.queries.probes",
+    "clussvc.service.resource_types.resource_tester",
+    "cluster_cli.commands",
+    "cluster_cli.commands.administration.importing",
+    "cluster_cli.commands.services.group_creation",
+}
+"""The modules that still name a type. This list may only shrink."""
+
+
+@functools.cache
+def tree_of(module):
+    return ast.parse(MODULES[module].read_bytes())
+
+
+def names_in(tree):
+    constants = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant))
+    return {value for value in constants if isinstance(value, str) and value.casefold() in NAMES}
+
+
+@functools.cache
+def name_constants(module):
+    """Return the module's constants that are or contain the name of a type."""
+    assignments = (node for node in tree_of(module).body if isinstance(node, ast.Assign | ast.AnnAssign))
+    plain = (node for node in assignments if isinstance(node.value, ast.Constant | ast.Tuple) and names_in(node.value))
+    return {ast.unparse(getattr(node, "target", None) or node.targets[0]) for node in plain}
+
+
+def mentions(module, tree):
+    """Yield the names of types in a module, and its imports of a type's code or of a constant with a type's name."""
+    yield from (repr(name) for name in names_in(tree) if (module, name) not in HOMONYMS)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            yield from (alias.name for alias in node.names if is_within(alias.name, *PACKAGES))
+        elif (
+            isinstance(node, ast.ImportFrom)
+            and node.module in MODULES
+            and node.module not in (PROVIDER_KINDS, *CATALOGUE)
+        ):
+            for name in (alias.name for alias in node.names):
+                if is_within(f"{node.module}.{name}", *PACKAGES) or name in name_constants(node.module):
+                    yield f"{node.module}.{name}"
+
+
+def test_only_types_importers_templates_and_compatibility_code_name_a_type():
+    checked = (module for module in MODULES if not is_within(module, *MAY_NAME_TYPES, PROVIDER_KINDS))
+    found = {module: names for module in checked if (names := sorted(set(mentions(module, tree_of(module)))))}
+
+    unexpected = [f"{module}: {', '.join(names)}" for module, names in found.items() if module not in REMAINING]
+    assert not unexpected, "\n".join(unexpected)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "is_disk = resource.type == 'Physical Disk'",
+        "KINDS = {'ip address': 4}",
+        "from clussvc.resources.types.postgresql.replica import PostgreSQLReplica",
+        "from clussvc.resources.types import leadership",
+        "def late():\n    import clussvc.resources.types.vm.qmp",
+        "from clussvc.resources.types.shares.overlaps import SHARE",
+        "from clussvc.nlb.config.properties import TYPE_NAME",
+    ],
+)
+def test_every_way_of_naming_a_type_is_found(source):
+    assert list(mentions("clussvc.core.node", ast.parse(source)))
