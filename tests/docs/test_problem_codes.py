@@ -7,7 +7,7 @@ from clussvc.diagnostics.history.patterns import KNOWN_PATTERNS, PROBLEM_CODES
 from tests.docs.pages import DOCS, ROOT, code_spans, table_rows
 
 SOURCES = [*(ROOT / "clussvc/diagnostics").rglob("*.py"), ROOT / "clussvc/nlb/farm_state.py"]
-CODE_ARGUMENT = {"passed": 0, "warning": 0, "failure": 0, "result": 1, "_problem": 1, "_degraded": 2}
+CODE_ARGUMENT = {"passed": 0, "warning": 0, "failure": 0, "result": 1, "_problem": 1}
 
 
 def code_expressions(tree):

@@ -29,7 +29,6 @@ from clussvc.diagnostics.observed import is_current, unreachable_nodes
 from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
 from clussvc.diagnostics.status.report import cluster_report, problem_rows
-from clussvc.diagnostics.status.suspended import suspension_sentence
 from clussvc.diagnostics.validate import report
 from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.global_update.undo_marks import UNDOS, Undos
@@ -190,12 +189,8 @@ class InsightHandler(Handler):
                 return [("", self._shutdown_sentences(target)), *problems, ("History:", history)]
             return [("", [*self._evidence.describe_contact(target), *history]), *problems]
         group = target if isinstance(target, Group) else found.config.groups[target.group]
-        general = [] if found.is_current else list(present.describe_problems(own_problems(found, target)))
-        if suspended := suspension_sentence(self.config, group, found.view):
-            resumes = "It resumes when this node is a member again, unless it has run elsewhere by then."
-            return [("", [suspended, resumes, *general])]
-        if general:
-            return [("", general)]
+        if not found.is_current:
+            return [("", list(present.describe_problems(own_problems(found, target))))]
         if node:
             return [("", list(present.describe_placement(found, group, self.node(node))))]
         if isinstance(target, Resource):

@@ -25,7 +25,9 @@ def own_problems(assessment: Assessment, target: Group | Resource | Node | Netwo
             problem for problem in assessment.problems if (problem.kind, problem.object) == ("network", target.name)
         ]
     if not assessment.is_current:
-        return [problem for problem in assessment.problems if problem.kind == "cluster"]
+        group = target if isinstance(target, Group) else assessment.config.groups[target.group]
+        suspended = [problem for problem in assessment.problems_of(group) if problem.code == "group-suspended"]
+        return [*suspended, *(problem for problem in assessment.problems if problem.kind == "cluster")]
     if isinstance(target, Group):
         return assessment.problems_of(target)
     config = assessment.config

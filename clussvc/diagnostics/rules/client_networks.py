@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from clussvc.diagnostics.rules.subjects import of_group
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.networks import network_of
 from clussvc.membership.connectivity import interface_states, no_problems_reported
@@ -29,13 +30,9 @@ def client_network_problems(snapshot: Snapshot) -> Iterator[Problem]:
         if state not in (InterfaceState.FAILED, InterfaceState.UNREACHABLE) or group.instance_of is not None:
             continue
         failed, owner = state is InterfaceState.FAILED, config.node_name(group.owned)
-        yield Problem(
+        yield of_group(config, group)(
             code="clients-cut-off",
             health=Health.FAILED if failed else Health.DEGRADED,
-            kind="group",
-            object=group.name,
-            group=group.name,
-            node=owner,
             summary=f"{group.name} {'is' if failed else 'may be'} unreachable for its clients",
             cause=f"its owner {owner} {'has lost' if failed else 'does not reach all other nodes on'} {network.name}",
             next_step=advice("Check the cable, the switch and the firewall. For details:", "explain", name=group.name),

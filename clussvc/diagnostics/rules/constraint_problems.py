@@ -9,7 +9,8 @@ from clussvc.constraints.availability import Availability, availability, may_be_
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
-from clussvc.diagnostics.snapshot import Snapshot, listed_name
+from clussvc.diagnostics.rules.subjects import of_group, of_node
+from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
@@ -26,15 +27,7 @@ def waiting_problem(snapshot: Snapshot, group: Group) -> Problem | None:
     wait = wait_of(config, group, snapshot.now_ms)
     if wait is None:
         return None
-    problem = partial(
-        Problem,
-        kind="group",
-        object=group.name,
-        group=listed_name(config, group),
-        node="" if group.owned is None else config.node_name(group.owned),
-        cause=wait.because,
-        since_ms=group.wait_since_ms,
-    )
+    problem = partial(of_group(config, group), cause=wait.because, since_ms=group.wait_since_ms)
     if wait.blocked:
         summary, step = f"{group.name} cannot start", _step_to_start(config, group)
         return problem(code="group-blocked", health=Health.FAILED, summary=summary, next_step=step)
@@ -71,7 +64,9 @@ def constraint_problems(snapshot: Snapshot) -> Iterator[Problem]:
                     f"{group.name} could not start on any node",
                     advice("Change one of these settings. See:", "explain", name=group.name),
                 )
-                yield _degraded(config, group, "constraints-unsatisfiable", summary, reason, step)
+                yield of_group(config, group)(
+                    code="constraints-unsatisfiable", summary=summary, cause=reason, next_step=step
+                )
         elif group.owned is not None and group.move is None and may_be_running(config, group):
             usage.add(group, group.owned)
             for name in () if config.enforced_anti_affinity else sorted(group.anti_affinity_classes):
@@ -92,13 +87,16 @@ def ineffective_constraints(snapshot: Snapshot) -> Iterator[Problem]:
                 f"{group.name} uses an unknown limit",
                 "Correct its Uses, or add the name to the nodes' Limits.",
             )
-            yield _degraded(config, group, "limit-unknown", summary, reason, step)
+            yield of_group(config, group)(code="limit-unknown", summary=summary, cause=reason, next_step=step)
         for provider in named(config, group.soft_local_dependencies):
             if provider.parallel and not is_wanted(config, provider) and is_wanted(config, group):
                 summary = f"{group.name} lacks its dependency {provider.name}"
                 cause = f"{provider.name} is set to offline"
-                yield _degraded(
-                    config, group, "provider-offline", summary, cause, advice("", "group start", group=provider.name)
+                yield of_group(config, group)(
+                    code="provider-offline",
+                    summary=summary,
+                    cause=cause,
+                    next_step=advice("", "group start", group=provider.name),
                 )
 
 
@@ -108,12 +106,8 @@ def _exceeded_limits(config: Config, usage: Usage) -> Iterator[Problem]:
             if name.startswith(CLASS_PREFIX) and total > 1:
                 yield from _shared_node(config, node, [*usage.users_of(node, name)], f"strict anti-affinity {name}")
             elif total > (limit := usage.limits[node].get(name, total)):
-                yield Problem(
+                yield of_node(config.node_name(node))(
                     code="limit-exceeded",
-                    health=Health.DEGRADED,
-                    kind="node",
-                    object=config.node_name(node),
-                    node=config.node_name(node),
                     summary=f"{config.node_name(node)} exceeds its limit {name}={limit}",
                     cause=f"its groups use {total}, so one that stops may not start there again",
                     next_step=_REBALANCE,
@@ -126,18 +120,4 @@ def _shared_node(config: Config, node: NodeId, groups: list[Group], what: str) -
         latest = max(groups, key=lambda each: each.tenure)
         cause = f"they are in the {what}, and would fail together"
         step = _REBALANCE if config.level >= 2 else "Move one of them once another node is available."
-        yield _degraded(config, latest, "anti-affinity-broken", summary, cause, step)
-
-
-def _degraded(config: Config, group: Group, code: str, summary: str, cause: str, step: str) -> Problem:
-    return Problem(
-        code=code,
-        health=Health.DEGRADED,
-        kind="group",
-        object=group.name,
-        group=listed_name(config, group),
-        node="" if group.owned is None else config.node_name(group.owned),
-        summary=summary,
-        cause=cause,
-        next_step=step,
-    )
+        yield of_group(config, latest)(code="anti-affinity-broken", summary=summary, cause=cause, next_step=step)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 
+from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Problem
 from clussvc.model.states import HealthFault
 from clussvc.model.user_input.phrases import joined
 
@@ -16,7 +16,7 @@ def disk_problems(snapshot: Snapshot) -> Iterator[Problem]:
     config, disks = snapshot.config, snapshot.view.disks
     for node in config.nodes.values():
         name, fault = node.name, disks.faults.get(node.id)
-        problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
+        problem = of_node(name)
         own_error = disks.own_error if node.id == snapshot.view.node else ""
         if fault is HealthFault.UNWRITABLE:
             effect = "it takes no groups"

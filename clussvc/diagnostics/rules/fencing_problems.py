@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 
 from clussvc.diagnostics.observed import unreachable_nodes
+from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.fence_levels import device_defect, fence_levels
 from clussvc.membership.fencing import patience_ms
 from clussvc.model.config import Config, Node
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
 
 
@@ -22,7 +22,7 @@ def fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:
     awaited = unreachable_nodes(config, view) if config.fencing_required and not view.tie else set()
     for node in config.nodes.values():
         name = node.name
-        problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
+        problem = of_node(name)
         if node.fence_pending or (node.id in awaited and not node.fence_failure and fence_levels(config, node.id)):
             yield problem(
                 code="fencing-failed" if node.fence_failure else "fencing-pending",

@@ -11,6 +11,7 @@ from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
 from clussvc.diagnostics.rules.patching import patch_advice
 from clussvc.diagnostics.rules.replication import stale_replicas
+from clussvc.diagnostics.rules.subjects import of_group, of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, about_resource, listed_name
 from clussvc.diagnostics.status.suspended import describe_suspension
 from clussvc.global_update.instances import replicas_of
@@ -91,12 +92,11 @@ def availability_problems(snapshot: Snapshot) -> Iterator[Problem]:
 def _failures(snapshot: Snapshot, group: Group, resource: Resource) -> Iterator[Problem]:
     """Yield one problem for each node on which the resource has failed, the latest first."""
     config, name = snapshot.config, resource.name
-    problem = partial(Problem, kind="resource", object=name, group=listed_name(config, group))
+    problem = of_resource(config, resource)
     if has_ignored_failure(resource):
         yield problem(
             code="failed-in-maintenance",
             health=Health.FAILED,
-            node=config.node_name(group.owned),
             operation="monitor",
             summary=f"{name} has failed on {config.node_name(group.owned)} in maintenance mode",
             cause=root_cause(resource.warnings[IGNORED_FAILURE]),
@@ -187,9 +187,7 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     config = snapshot.config
     name, owner = group.name, "" if group.owned is None else config.node_name(group.owned)
     since_ms = min((each.since_ms for each in down if each.since_ms), default=0)
-    problem = partial(
-        Problem, kind="group", object=name, group=listed_name(config, group), node=owner, since_ms=since_ms
-    )
+    problem = partial(of_group(config, group), since_ms=since_ms)
     wait = advice("Wait, or follow its progress:", "events list", {"object": name})
     if any(each.state is ResourceState.UNKNOWN for each in down):
         summary, step = f"The state of {name} is unknown", advice("See why:", "explain", name=owner)
@@ -293,24 +291,15 @@ def suspension_problems(snapshot: Snapshot) -> Iterator[Problem]:
     config, view = snapshot.config, snapshot.view
     for key, suspension in view.suspended.items():
         if (group := config.groups.get(key)) is not None:
-            yield Problem(
+            yield of_group(config, group)(
                 code="group-suspended",
                 health=Health.UNKNOWN,
-                kind="group",
-                object=group.name,
-                group=listed_name(config, group),
                 node=config.node_name(view.node),
                 summary=f"{group.name} is not running on {config.node_name(view.node)}",
                 cause=describe_suspension(suspension),
                 since_ms=snapshot.now_ms - suspension.duration_ms,
                 next_step="It resumes when this node rejoins, unless it has run elsewhere by then.",
             )
-
-
-def _degraded(config: Config, resource: Resource, node: str) -> partial[Problem]:
-    """Return the constructor of a problem with a resource on a node that does not stop its group."""
-    group = listed_name(config, config.groups[resource.group])
-    return partial(Problem, health=Health.DEGRADED, kind="resource", object=resource.name, group=group, node=node)
 
 
 def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
@@ -321,7 +310,7 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
             continue
         group, name = config.groups[resource.group], resource.name
         owner = "" if group.owned is None else config.node_name(group.owned)
-        problem = _degraded(config, resource, owner)
+        problem = of_resource(config, resource)
         of_host = [text for key, text in resource.warnings.items() if resource.type == NLB and is_host_warning(key)]
         for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
             step = advice("The warning ends when its cause is fixed. For details:", "events list", {"object": name})
@@ -367,8 +356,7 @@ def restart_problems(snapshot: Snapshot) -> Iterator[Problem]:
         if resource.pinned:
             yield from _revision_problems(config, resource)
         if resource.warnings and resource.restart_pending:
-            owner = config.node_name(config.groups[resource.group].owned)
-            yield _degraded(config, resource, owner)(
+            yield of_resource(config, resource)(
                 code=RESTART_PENDING,
                 summary=f"{resource.name} has a restart pending",
                 cause=resource.restart_pending + _pending_address(snapshot, resource),
@@ -381,7 +369,7 @@ def _revision_problems(config: Config, resource: Resource) -> Iterator[Problem]:
     group = config.groups[resource.group]
     name = listed_name(config, group)
     if resource.persistent_state and find_holder(config.operations, [Lock("group", name)]) is None:
-        yield _degraded(config, resource, config.node_name(group.owned))(
+        yield of_resource(config, resource)(
             code="other-revision",
             summary=f"{resource.name} runs another revision than the configured one",
             cause=f"a deployment has left it with other values of {', '.join(resource.pinned)}",
@@ -415,7 +403,8 @@ def second_copy_problems(snapshot: Snapshot) -> Iterator[Problem]:
         for key, evidence in node.second_copies.items():
             resource = config.resources.get(key)
             if node.up and resource is not None and config.groups[resource.group].owned != node.id:
-                problems[resource.name, node.name] = _degraded(config, resource, node.name)(
+                problems[resource.name, node.name] = of_resource(config, resource)(
+                    node=node.name,
                     code="second-copy",
                     summary=f"{resource.name} also runs on {node.name}, outside the cluster",
                     cause=evidence.rstrip("."),
@@ -462,7 +451,8 @@ def _not_ready(snapshot: Snapshot, node: Node, resource: Resource, reasons: Sequ
     step = advice(intro, "validate", group=listed_name(config, config.groups[resource.group]))
     if any(map(is_subnet_missing, reasons)):
         step = snapshot.probes.subnet_remedies.get(name, step)
-    return _degraded(config, resource, node.name)(
+    return of_resource(config, resource)(
+        node=node.name,
         code="node-not-ready",
         health=Health.DEGRADED if _is_standby(snapshot, node, resource) else Health.OK,
         level=Level.FAIL,

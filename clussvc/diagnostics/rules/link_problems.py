@@ -7,6 +7,7 @@ from itertools import permutations
 from typing import TYPE_CHECKING, Final
 
 from clussvc.compat.reasons import was_excluded
+from clussvc.diagnostics.rules.subjects import of_node
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.links.description import Cut, Traffic, describe_clone, describe_cuts, find_cuts, node_names
 from clussvc.model.config import Config, Node
@@ -53,12 +54,8 @@ def clone_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Report the machines that claim to be a node which is running."""
     for node, mac in snapshot.view.clones.items():
         name = snapshot.config.node_name(node)
-        yield Problem(
+        yield of_node(name)(
             code="node-cloned",
-            health=Health.DEGRADED,
-            kind="node",
-            object=name,
-            node=name,
             summary=f"{name} has a clone",
             cause=describe_clone(name, mac),
             next_step="Power the clone off. To reuse it, give it another IP address and run "

@@ -10,6 +10,7 @@ from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachabl
 from clussvc.diagnostics.rules.disk_problems import waits_for_disks
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_obstacle, running_outside
 from clussvc.diagnostics.rules.patching import patch_advice, paused_advice
+from clussvc.diagnostics.rules.subjects import of_cluster, of_node
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
@@ -30,13 +31,10 @@ def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:
     config, view = snapshot.config, snapshot.view
     peer = lost_peer(config, view)
     if is_current(view) and view.tie and peer is not None:
-        yield Problem(
-            kind="cluster",
-            object=config.name,
+        yield of_cluster(config)(
             node=config.node_name(view.node),
             since_ms=silent_since_ms(view, peer.id, snapshot.now_ms),
             code="quorum-tie",
-            health=Health.DEGRADED,
             summary=f"{config.node_name(view.node)} keeps its groups running, but can change nothing",
             cause=masked_text(tie_cause(view)),
             next_step=survivor_advice(config, view, peer),
@@ -52,7 +50,7 @@ def _not_current(snapshot: Snapshot) -> Problem:
     links, repair = link_obstacle(config, view, view.node) or ("", "")
     name = config.node_name(view.node)
     since_ms = 0 if view.outage_ms is None else snapshot.now_ms - view.outage_ms
-    problem = partial(Problem, kind="cluster", object=config.name, node=name, since_ms=since_ms)
+    problem = partial(of_cluster(config), node=name, since_ms=since_ms)
     repair = repair and f"{repair} {name} then rejoins by itself."
     if view.holds_quorum:
         return problem(
@@ -118,13 +116,10 @@ def _expiring_quorum(snapshot: Snapshot) -> Iterator[Problem]:
     if not stopped or (votes := view.votes_held - len(stopped)) >= view.votes_needed:
         return
     name = config.node_name(view.node)
-    yield Problem(
-        kind="cluster",
-        object=config.name,
+    yield of_cluster(config)(
         node=name,
         since_ms=max(each.down_ms for each in stopped),
         code="quorum-expires",
-        health=Health.DEGRADED,
         summary=f"{name} loses quorum within {view.quorum_lease_ms / 1000:.1f} s and then runs no groups",
         cause="; ".join(
             [f"{votes} of {view.votes_needed} required votes remain", *_describe_missing(snapshot, stopped)]
@@ -163,7 +158,7 @@ def node_problems(snapshot: Snapshot) -> Iterator[Problem]:
     unreachable = unreachable_nodes(config, view)
     for node in config.nodes.values():
         name, peer = node.name, view.peers.get(node.id)
-        problem = partial(Problem, health=Health.DEGRADED, kind="node", object=name, node=name)
+        problem = of_node(name)
         if not node.up:
             yield _down(snapshot, node)
         elif node.id in unreachable:
@@ -217,14 +212,10 @@ def quorum_device_problems(snapshot: Snapshot) -> Iterator[Problem]:
         step = advice(f"{repair}, or choose another with 'cluster quorum set'. Then run:", "validate")
         if CREDENTIAL_REJECTED in trouble:
             step = "Give the cluster a valid credential: cluster quorum set-witness-credential FILE"
-        yield Problem(
+        yield of_node(node.name)(
             code="quorum-device-unusable",
-            health=Health.DEGRADED,
             level=Level.FAIL,
             area="quorum",
-            kind="node",
-            object=node.name,
-            node=node.name,
             summary=f"{node.name} cannot use {config.quorum_device_description or 'the quorum device'}",
             cause=masked_text(trouble),
             next_step=step,
@@ -236,12 +227,8 @@ def deletion_problems(snapshot: Snapshot) -> Iterator[Problem]:
     config = snapshot.config
     for node in sorted({each.node for each in config.deleted.values()}):
         name, left = config.node_name(node), [each.name for each in config.deleted.values() if each.node == node]
-        yield Problem(
-            kind="node",
-            object=name,
-            node=name,
+        yield of_node(name)(
             code="deleted-resource-stopping",
-            health=Health.DEGRADED,
             summary=f"{name} is still stopping deleted resources: {', '.join(left[:5])}",
             cause="until they have stopped, new resources with the same type, name or group name do not start",
             next_step=f"Wait for their PendingTimeout. If they cannot be killed, drain and reboot {name}.",
@@ -277,17 +264,8 @@ def _down(snapshot: Snapshot, node: Node) -> Problem:
             since_ms = min(since_ms, heard_ms)
         elif snapshot.config.follows_outage(since_ms):
             since_ms = 0
-    return Problem(
-        code=code,
-        health=Health.DEGRADED,
-        level=Level.FAIL,
-        kind="node",
-        object=name,
-        node=name,
-        summary=f"{name} {summary}",
-        cause=cause,
-        since_ms=since_ms,
-        next_step=step,
+    return of_node(name)(
+        code=code, level=Level.FAIL, summary=f"{name} {summary}", cause=cause, since_ms=since_ms, next_step=step
     )
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from clussvc.diagnostics.rules.subjects import of_cluster
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.operations import Operation
 from clussvc.model.patching.runs import KINDS as PATCH_KINDS
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
 
 
@@ -32,11 +33,8 @@ def problems_of_other_groups(config: Config, group: str) -> list[Problem]:
 def _problem(config: Config, operation: Operation) -> Problem:
     error = operation.progress.error
     intro = f"{operation.progress.left_behind.rstrip('.')}. Then dismiss this problem:"
-    return Problem(
+    return of_cluster(config)(
         code="operation-incomplete",
-        health=Health.DEGRADED,
-        kind="cluster",
-        object=config.name,
         summary=f"Operation {operation.number} ({operation.description}) is incomplete",
         cause=error.message.rstrip(".") if error else "its clean-up failed",
         next_step=advice(intro, "operation cancel", number=str(operation.number)),

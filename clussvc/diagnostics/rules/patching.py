@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from clussvc.diagnostics.rules.subjects import of_cluster
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.patching.checks import service_obstacles
 from clussvc.groups.patching.moves import is_left_over
@@ -15,7 +15,7 @@ from clussvc.model.operations import Operation, running
 from clussvc.model.patching.runs import due_window, patch_runs
 from clussvc.model.patching.schedule import Window
 from clussvc.model.patching.settings import patch_schedule
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ def window_obstacle(config: Config, now_ms: int) -> str:
 def patch_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Yield the failure of the latest run, and a window that is open but blocked."""
     config, now_ms = snapshot.config, snapshot.now_ms
-    problem = partial(Problem, health=Health.DEGRADED, kind="cluster", object=config.name)
+    problem = of_cluster(config)
     for run in patch_runs(config)[-1:]:
         if run.needs_attention:
             error = run.progress.error
