@@ -148,6 +148,7 @@ _TRAITS: Final[Mapping[str, Mapping[str, _Traits]]] = {
     "Notify Command": {"": _RELOAD, "OnOnline OnOffline OnFailure OnShutdown": _COMMAND, "Timeout": _MS},
     "OCF Agent": {
         "": _type(Capability.RUNS_ANY_PROGRAM, Capability.PROMOTED_BY_SCORE),
+        "ResourceInstance": _LEARNED,
         "PositionCommand": _COMMAND,
         "MonitorStartDelay MonitorTimeout StartTimeout StopTimeout PromoteTimeout DemoteTimeout NotifyTimeout": _MS,
     },

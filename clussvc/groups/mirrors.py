@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from clussvc.global_update.instances import primary_resource_of, replicas_of
 from clussvc.model.config import Config, Resource
-from clussvc.model.resources.mirrors import MIRROR_REPLICA
 from clussvc.model.resources.replicas import MirrorView
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
@@ -14,8 +13,8 @@ _RUNNING = (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
 
 
 def mirror_view(config: Config, resource: Resource) -> MirrorView | None:
-    """Return the view for a Mirror Replica that a Mirrored Disk uses, and None for any other resource."""
-    disk = primary_resource_of(config, resource) if resource.type == MIRROR_REPLICA and config.level >= 2 else None
+    """Return the view for a replica whose primary compares its copies itself, and None for any other resource."""
+    disk = primary_resource_of(config, resource) if config.level >= 2 else None
     if disk is None or not has_capability(config, disk, Capability.COMPARES_COPIES):
         return None
     owner = config.groups[disk.group].owned if disk.state is ResourceState.ONLINE else None

@@ -14,7 +14,6 @@ from clussvc.admin.document import BadDocument
 from clussvc.admin.document.layout import LEFT_OUT, PARAMETERS, RESOURCES, TYPE, Plain
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.model.config import Config, Resource
-from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE
 from clussvc.resources.known_types import type_of
 
 
@@ -65,7 +64,6 @@ def _omissions(config: Config, groups: Plain) -> Iterator[tuple[Resource, Plain,
         if resource is None or TYPE not in entry or not isinstance(entry.get(PARAMETERS) or {}, dict):
             continue
         named = _given(entry) | {secret.casefold() for secret in _left_out(entry)}
-        named |= {INSTANCE.casefold()} if resource.type == OCF_TYPE else set()
         removable = filter(type_of(config, resource).file_may_remove, sorted(resource.private))
         if omitted := [key for key in removable if key.casefold() not in named]:
             yield resource, entry, omitted

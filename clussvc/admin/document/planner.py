@@ -53,7 +53,6 @@ from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.properties import BadValue, common_values, convert, default_at_level, find_property, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resources.node_attributes import configured_attributes
-from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE
 from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration
 from clussvc.model.settings import Timing
 from clussvc.model.user_input.foreign_keys import hint_for
@@ -405,9 +404,6 @@ class _Planner:
                 yield name, one
         named = {name.casefold() for name in entry} | hidden
         secret = {name.removeprefix(PRIVATE).casefold() for name in secrets_of(self._config, item)}
-        if isinstance(item, Resource) and item.type == OCF_TYPE:
-            # The identity was set at creation. Pruning it would change the agent's identity.
-            named.add(INSTANCE.casefold())
         if self._prune and whole:
             yield from ((name, None) for name in item.private if name.casefold() not in named | secret)
 

@@ -10,7 +10,6 @@ from clussvc.admin.document.layout import AGENT, ATTRIBUTES, CLUSTER, LEFT_OUT, 
 from clussvc.global_update.object_values import NODE
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config
-from clussvc.model.resources.ocf_agents import INSTANCE
 from clussvc.model.security.secrets import SECRET_PROPERTIES, masked_text
 from clussvc.resources.known_types import find_type, type_of
 
@@ -42,7 +41,7 @@ def reset_later_values(config: Config, document: Plain) -> list[str]:
         for name in now.get(PARAMETERS, ()):
             if name.casefold() in known:
                 continue
-            if info is not None and (name == INSTANCE or not info.file_may_remove(name)):
+            if info is not None and not info.file_may_remove(name):
                 kept.append(f"{name} of {label}")
             else:
                 parameters[name] = None

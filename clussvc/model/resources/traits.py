@@ -27,7 +27,7 @@ State = Literal["", "runtime", "volatile", "commanded", "learned", "one-shot"]
 
 ``runtime`` state is never exported, applied, pruned or restored. ``volatile`` state is also dropped when the cluster is
 recovered from a backup. ``commanded`` state is set by commands, and a restore reports it if it differs. A ``learned``
-value is filled in at the first start: a file may set it, but never removes it. A ``one-shot`` permission is set to 0
+value is filled in automatically: a file may set it, but never removes it. A ``one-shot`` permission is set to 0
 after use, and no file changes it then.
 """
 

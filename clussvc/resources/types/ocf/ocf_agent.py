@@ -101,6 +101,7 @@ class OcfAgent(ResourceType):
                 name=INSTANCE,
                 kind="S",
                 doc="OCF_RESOURCE_INSTANCE. Set to the name at creation; without it the agent gets the resource's id.",
+                state="learned",
             ),
             PropertyInfo(
                 name=META_ATTRIBUTES,
