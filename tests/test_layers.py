@@ -53,7 +53,7 @@ MAY_IMPORT = {
     "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
     "resources": {"nlb", "global_update", "membership"},  # NLB's properties, updates of replicas, subnets.
     "nlb": {"global_update"},  # The hosts of a farm are the instances of a parallel group.
-    "compat": {"resources", "nlb"},  # The types of level 0 validate with their rules.
+    "compat": {"resources", "nlb", "global_update", "membership"},  # Old levels validate and migrate with their rules.
     "constraints": {"resources"},
     "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
     "groups": {"membership", "quorum", "resources", "global_update", "nlb", "constraints"},

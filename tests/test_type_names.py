@@ -45,8 +45,6 @@ REMAINING = {
     "clussvc.diagnostics.rules.replication",
     "clussvc.diagnostics.status.report",
     "clussvc.global_update.apply.farm_events",
-    "clussvc.global_update.checks.addresses",
-    "clussvc.global_update.fence_fallbacks",
     "clussvc.groups.mirrors",
     "clussvc.model.resources.domains",
     "clussvc.model.resources.mirrors",

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from clussvc.global_update.checks.addresses import check_addresses
+from clussvc.compat.level0_addresses import check_addresses
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message

@@ -19,7 +19,7 @@ from typing import Final
 
 import structlog
 
-from clussvc.global_update.fence_fallbacks import keep_fallbacks
+from clussvc.compat.fence_fallbacks import keep_fallbacks
 from clussvc.global_update.updates import Batch, RegisterType, ReportMissingTypes, Update
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError

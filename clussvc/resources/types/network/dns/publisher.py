@@ -1,6 +1,6 @@
 """Dynamic DNS (DDNS) publisher: writes, verifies and removes the records of a virtual server, including reverse DNS.
 
-:mod:`clussvc.resources.dns_records` describes the records. The *mark* is the TXT record that identifies the owner of
+:mod:`.records` describes the records. The *mark* is the TXT record that identifies the owner of
 the name. Each update has a prerequisite: the name carries our mark, or is unused, or resolves only to our addresses. If
 two clusters claim a name at the same moment, only one gets it.
 
@@ -22,7 +22,14 @@ from dns.rcode import Rcode
 from dns.update import UpdateMessage
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.dns_records import OWNER_PREFIX, REVISION_PREFIX, DnsRecord, VirtualServer, quoted, reverse_name
+from clussvc.resources.types.network.dns.records import (
+    OWNER_PREFIX,
+    REVISION_PREFIX,
+    DnsRecord,
+    VirtualServer,
+    quoted,
+    reverse_name,
+)
 from clussvc.resources.types.network.dns.zones import Zones
 from clussvc.resources.types.network.keytab import NO_IDENTITY
 

@@ -13,9 +13,9 @@ from dns.rcode import Rcode
 from dns.update import UpdateMessage
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.dns_records import VirtualServer, reverse_name
 from clussvc.resources.types.network.dns.gss_tsig import REFUSED, SecureZones, Session
 from clussvc.resources.types.network.dns.publisher import Publisher, absolute, has_record
+from clussvc.resources.types.network.dns.records import VirtualServer, reverse_name
 from clussvc.resources.types.network.dns.zones import Zones
 
 

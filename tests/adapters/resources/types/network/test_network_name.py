@@ -23,8 +23,8 @@ from clussvc.model.monitor_messages import (
     WarningChanged,
 )
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.resources.dns_records import VirtualServer, parse_tsig_key
 from clussvc.resources.types.network.dns.publisher import Publisher
+from clussvc.resources.types.network.dns.records import VirtualServer, parse_tsig_key
 from clussvc.resources.types.network.dns.zones import Zones
 from clussvc.resources.types.network.network_name import VERIFY_S
 from tests.adapters.resources.conftest import Driver, spec, wait_until

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.resources.dns_records import check_names, parse_server, parse_tsig_key
+from clussvc.resources.types.network.dns.records import check_names, parse_server, parse_tsig_key
 
 GOOD = {"Name": "FS1", "DnsSuffix": "corp.test", "DnsServers": ("192.0.2.53",), "TsigKey": "cluster:c2VjcmV0"}
 
