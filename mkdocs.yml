@@ -149,6 +149,7 @@ nav:
       - reference/writing-resources.md
       - Plug-ins:
           - plugins/index.md
+          - plugins/declarations.md
           - plugins/commands.md
           - plugins/checks.md
           - plugins/replication.md
