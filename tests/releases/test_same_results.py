@@ -20,6 +20,7 @@ from clussvc.global_update.apply.resource_types import with_types
 from clussvc.global_update.format_versions import allowed_at_level, author_at_level
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
+from clussvc.model.resources.resource_type import for_level
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.releases.released import RELEASES, released
 from tests.unit.global_update.apply import test_invariants as laws
@@ -106,7 +107,8 @@ def test_old_nodes_can_run_resources_under_todays_declarations(release):
     printed = subprocess.run(
         [sys.executable, "-c", OLD_TYPES], cwd="/", env=environment, capture_output=True, check=True
     )
-    today = {each["name"]: each for each in codec.to_plain(built_in_declarations())}
+    registered = tuple(for_level(info, release.level) for info in built_in_declarations())
+    today = {each["name"]: each for each in codec.to_plain(codec.without_unused_traits(registered))}
 
     for old in json.loads(printed.stdout):
         new = today[old["name"]]
