@@ -23,7 +23,7 @@ from cluster_cli.cluster_exe.properties import with_files_read
 from cluster_cli.cluster_exe.spec import Invocation
 from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
-from cluster_cli.commands import is_derived
+from cluster_cli.commands import DERIVED, is_derived
 from cluster_cli.commands.services import running
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render
@@ -133,6 +133,8 @@ def _parsed(args: tuple[str, ...], socket_path: str | None) -> Invocation:
         return parse(args, derived=True)
     names_cluster = args[1:] and invocation.cluster == args[0]
     creates_cluster = invocation.has("ipaddress") or invocation.has("nodes")
+    if names_cluster and args[1].casefold() in OBJECT_KEYWORDS and args[0].casefold() not in DERIVED:
+        return invocation  # The usual remote command is not slowed down by the search for plug-ins.
     is_keyword = names_cluster and not creates_cluster and is_derived(args[0].casefold())
     return parse(args, derived=True) if is_keyword and not is_cluster(args[0], socket_path) else invocation
 
