@@ -430,7 +430,8 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
         try:
             self.register(HANDLERS[name](self._access, self._caller, HANDLERS), name)
         except KeyError:
-            raise ClusterError("plugin-missing", "unknown object; install its plug-in on that node.") from None
+            message = "the request was not understood: unknown object. Install its plug-in on that node."
+            raise ClusterError("plugin-missing", message) from None
         except ClusterError as error:
             if self._caller.role is None:
                 raise ClusterError(error.code, "unknown object") from None
