@@ -35,6 +35,7 @@ LAYERS = {
 ``cluster_cli`` is layer 3."""
 
 PARTS_OF_A_TYPE = {
+    "values": (CORE, "model"),
     "requests": (CORE, "api"),
     "operations": (CORE, "operations"),
     "handler": (ADAPTER, "admin"),
@@ -205,7 +206,7 @@ def is_allowed(module: str, imported: str) -> bool:
         return layer != CORE or imported in PURE_STANDARD_LIBRARY
     other_layer, other = component(imported)
     if layer == INTERFACE and other_layer != INTERFACE:
-        if part_of(imported) in ("requests", "operations"):
+        if part_of(imported) in ("values", "requests", "operations"):
             return True
         further = [each for user, names in WORKS_WITHOUT_A_SERVICE.items() if is_within(module, user) for each in names]
         return imported == "clussvc" or is_within(imported, *INTERFACES_MAY_IMPORT, *further)

@@ -38,16 +38,11 @@ HOMONYMS = {
 }
 
 REMAINING = {
-    "clussvc.admin.deployment.omissions",
-    "clussvc.admin.document.planner",
     "clussvc.admin.handlers.nlb",
     "clussvc.diagnostics.rules.group_problems",
     "clussvc.diagnostics.rules.replication",
     "clussvc.diagnostics.status.report",
     "clussvc.global_update.apply.farm_events",
-    "clussvc.groups.mirrors",
-    "clussvc.model.resources.domains",
-    "clussvc.model.resources.mirrors",
     "clussvc.model.resources.ocf_agents",
     "clussvc.plugin.replication",
     "clussvc.resources.sdk.switchover",

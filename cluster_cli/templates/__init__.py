@@ -26,9 +26,8 @@ from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
-from clussvc.model.resources.mirrors import PHYSICAL_DISK
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
-from clussvc.model.resources.traits import ADDRESS_KIND
+from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
 from clussvc.packages.discovery import directory_of, manifests
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.session import CommandFailed
@@ -309,7 +308,7 @@ def _content(path: Path) -> dict[str, Any]:
             raise ValueError(f"'upon' must name a template that has no base itself, not {name!r}")
         content["values"] = {**base.get("values", {}), **content.get("values", {})}
         content["resources"] = [*base["resources"], *content["resources"]]
-    disks = (each.get("private", {}).get("Disk") for each in content["resources"] if each.get("type") == PHYSICAL_DISK)
+    disks = (each.get("private", {}).get("Disk") for each in content["resources"] if each.get("type") == DISK_KIND)
     if "{disk}" in disks and not _MIRROR_VALUES.keys() & content.get("values", {}).keys():
         content["values"] = {**content.get("values", {}), **_MIRROR_VALUES}
     return content

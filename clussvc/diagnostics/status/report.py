@@ -25,8 +25,8 @@ from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
 from clussvc.model.problems import Health, Problem, worst
-from clussvc.model.resources.mirrors import PROGRESS_MARK
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
+from clussvc.model.resources.replicas import PROGRESS_MARK
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState

@@ -14,6 +14,9 @@ REPEATABLE_BACKUP_OPTIONS: Final = ("exclude", "annotation", "db-include", "db-e
 NOT_STREAMING: Final = "is not streaming from the primary"
 """How the status text of a disconnected replica begins."""
 
+PROGRESS_MARK: Final = "% done"
+"""It follows the percentage in the status of a replica that is being resynchronised or verified."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaStatus:

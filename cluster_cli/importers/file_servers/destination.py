@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from clussvc import api
-from clussvc.model.resources.mirrors import DISK_TYPES
+from clussvc.resources.types.mirror.values import DISK_TYPES
 from cluster_cli import templates
 from cluster_cli.importers.file_servers.plan import Destination, Properties
 from cluster_cli.importers.plans import PlannedResource

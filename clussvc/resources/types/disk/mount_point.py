@@ -9,9 +9,9 @@ from typing import Final
 
 from clussvc.linux.storage.mounts import mount_at, mount_over
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.suggestions import command
 from clussvc.resources.types.base import Resource
+from clussvc.resources.types.mirror.values import DISK_TYPES
 
 DISK: Final = "Physical Disk"
 

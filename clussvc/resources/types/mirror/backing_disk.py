@@ -16,10 +16,10 @@ from clussvc.linux.storage import drbd
 from clussvc.linux.storage.drbd import read_superblock
 from clussvc.linux.storage.file_systems import is_write_protected, size_of
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.mirrors import DISK_BYTES_MIN, format_size, usable_bytes
 from clussvc.model.resources.probes import Activity
 from clussvc.resources.replicas.mirror import Trust
 from clussvc.resources.types.disk.layers import find_use
+from clussvc.resources.types.mirror.values import DISK_BYTES_MIN, format_size, usable_bytes
 
 BLANK_BYTES: Final = 1 << 20
 """A disk is blank if it has no known signature and begins with this many zeros."""

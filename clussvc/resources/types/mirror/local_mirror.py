@@ -19,7 +19,6 @@ from typing import Final, Protocol
 from clussvc.linux.storage.drbd import Device, Metadata
 from clussvc.linux.storage.file_systems import rescan_size, size_of
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.mirrors import usable_bytes
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
 from clussvc.resources.replicas.mirror import (
     DrbdState,
@@ -34,6 +33,7 @@ from clussvc.resources.types.base import Resource
 from clussvc.resources.types.mirror import backing_disk
 from clussvc.resources.types.mirror.settings import Settings
 from clussvc.resources.types.mirror.status import read_state
+from clussvc.resources.types.mirror.values import usable_bytes
 
 TICK_S: Final = 0.05
 """How soon the thread notices news from the cluster. DRBD's events wake it at once."""

@@ -18,7 +18,6 @@ from clussvc.linux.storage import drbd
 from clussvc.linux.storage.file_systems import KINDS, FileSystem, recognise, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import DISK_KIND, Capability
@@ -32,6 +31,7 @@ from clussvc.resources.types.disk.physical_disk import RUNDOWN_SYNC_S, SYNC_S, P
 from clussvc.resources.types.mirror import backing_disk, held_writes
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror, demote
 from clussvc.resources.types.mirror.owner import MirrorOwner
+from clussvc.resources.types.mirror.values import MIRRORED_DISK
 from clussvc.resources.types.needs import missing
 
 REPLICA_TIMEOUT_MS: Final = 60_000

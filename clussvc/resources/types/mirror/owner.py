@@ -7,8 +7,7 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.mirrors import PROGRESS_MARK, Verification, format_size
-from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.replicas import PROGRESS_MARK, ReplicaStatus
 from clussvc.model.suggestions import command
 from clussvc.resources.replicas.mirror import (
     BOTH_BLANK,
@@ -25,6 +24,7 @@ from clussvc.resources.replicas.mirror import (
 from clussvc.resources.types.base import Copies, Resource, text_property
 from clussvc.resources.types.mirror.local_mirror import LocalMirror
 from clussvc.resources.types.mirror.status import read_state
+from clussvc.resources.types.mirror.values import Verification, format_size
 
 REPORT_EVERY_S: Final = 5.0
 """Each report of progress is an entry in the Raft log."""

@@ -14,7 +14,6 @@ from typing import Any, ClassVar, Final
 from clussvc.linux.storage import drbd
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.mirrors import FIRST_PORT, MIRROR_REPLICA
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -23,6 +22,7 @@ from clussvc.resources.types.mirror import settings
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror
 from clussvc.resources.types.mirror.settings import Settings
 from clussvc.resources.types.mirror.status import read_state
+from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA
 
 OFFLINE_S: Final = 30.0
 TERMINATE_S: Final = 1.0

@@ -11,7 +11,7 @@ from typing import Final
 from clussvc.linux.storage.drbd import Device
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.mirrors import by_node
+from clussvc.resources.types.mirror.values import by_node
 
 DISK_PATH: Final = re.compile(r"/dev/[\w/.:+=@#-]+", re.ASCII)
 """Values go into DRBD's configuration file and from there into commands, so they are limited to plain characters."""

@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources import domains
 from clussvc.resources.hooks.results import HostNeeds, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses
@@ -44,6 +43,7 @@ from clussvc.resources.types.shares.smb_server import (
     server_at,
     smb_responds,
 )
+from clussvc.resources.types.shares.values import domains
 
 STOP_GRACE_MS: Final = 2_000
 """Grace period after SIGTERM. Samba exits within a few hundredths of a second, unless it waits for a dead disk."""

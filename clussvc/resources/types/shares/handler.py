@@ -14,13 +14,13 @@ from clussvc.model import reports
 from clussvc.model.config import Resource
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
-from clussvc.model.resources import domains
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
 from clussvc.model.states import ResourceState
 from clussvc.resources.known_types import has_capability
 from clussvc.resources.types.shares import requests
+from clussvc.resources.types.shares.values import domains
 
 if TYPE_CHECKING:
     from clussvc.resources.types.shares.requests import FileServerRow

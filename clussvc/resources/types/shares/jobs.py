@@ -14,7 +14,6 @@ from typing import Any, Self
 
 from clussvc.linux.files import locked_directory
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources import domains
 from clussvc.resources.sdk.jobs import Job, job
 from clussvc.resources.types.shares.domain import joining, keytab, membership
 from clussvc.resources.types.shares.domain.accounts import invisible_accounts
@@ -24,6 +23,7 @@ from clussvc.resources.types.shares.domain.supervisor import check_trust, reject
 from clussvc.resources.types.shares.domain.tools import Tools, last_line, missing_packages, temporary_tools
 from clussvc.resources.types.shares.smb_conf import problem_with_path
 from clussvc.resources.types.shares.smb_server import SOCKET_PATH_MAX
+from clussvc.resources.types.shares.values import domains
 
 Result = dict[str, Any]
 

@@ -12,9 +12,9 @@ from functools import lru_cache
 from itertools import product
 from typing import Final
 
-from clussvc.model.resources.samba_settings import by_key, is_false
 from clussvc.resources.hooks.results import Verdict
 from clussvc.resources.hooks.views import Change, ClusterView, ResourceView
+from clussvc.resources.types.shares.values.samba_settings import by_key, is_false
 
 SERVER, SHARE, GANESHA, KERNEL = "File Server", "File Share", "NFS Share", "Kernel NFS Share"
 _EXPIRY: Final = "attr_expiration_time"

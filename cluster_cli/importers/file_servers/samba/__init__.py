@@ -9,8 +9,8 @@ import shlex
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.resources.domains import FILE_SERVER
-from clussvc.model.resources.samba_settings import by_key, key_of, split
+from clussvc.resources.types.shares.values.domains import FILE_SERVER
+from clussvc.resources.types.shares.values.samba_settings import by_key, key_of, split
 from cluster_cli.importers.file_servers.findings import Untranslatable
 from cluster_cli.importers.file_servers.plan import Plan, Properties
 from cluster_cli.importers.file_servers.samba import access, parameters, server, shares

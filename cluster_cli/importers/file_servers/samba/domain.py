@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.model.resources import domains
+from clussvc.resources.types.shares.values import domains
 from cluster_cli.importers.file_servers.findings import Untranslatable
 from cluster_cli.importers.file_servers.plan import Properties
 from cluster_cli.importers.file_servers.samba.parameters import key

@@ -6,7 +6,7 @@ import re
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.resources import samba_settings
+from clussvc.resources.types.shares.values import samba_settings
 from cluster_cli.importers.file_servers.findings import Findings, Untranslatable
 from cluster_cli.importers.file_servers.samba.syntax import Setting
 from cluster_cli.importers.file_servers.sources import as_latin1, is_utf8

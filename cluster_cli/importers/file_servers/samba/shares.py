@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from clussvc.model.resources import samba_settings
 from clussvc.resources.types.shares.smb_conf import problem_with_name, problem_with_path
+from clussvc.resources.types.shares.values import samba_settings
 from cluster_cli.importers.file_servers.directories import Directories
 from cluster_cli.importers.file_servers.findings import Findings, Untranslatable
 from cluster_cli.importers.file_servers.plan import Properties

@@ -6,10 +6,10 @@ import pytest
 
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.owned_groups import OwnedGroups
-from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from clussvc.resources.types.mirror.mirrored_disk import MirroredDisk
+from clussvc.resources.types.mirror.values import DISK_TYPES
 from clussvc.resources.types.shares.file_share import FileShare
 from tests.unit.groups.samples import N1, cluster, group, resource
 

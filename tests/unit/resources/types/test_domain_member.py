@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources import domains
 from clussvc.resources.types.shares.domain import accounts, joining, keytab, membership
 from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.file_server import FileServer
+from clussvc.resources.types.shares.values import domains
 from tests.unit.groups.samples import cluster, group, resource
 from tests.unit.resources.hooks.samples import verdicts
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from clussvc.admin.list_values import items_of
-from clussvc.model.resources.samba_settings import by_key, refusal
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.file_share import FileShare
 from clussvc.resources.types.shares.smb_options import checks, lines
 from clussvc.resources.types.shares.smb_options.properties import server_problems, share_problems
+from clussvc.resources.types.shares.values.samba_settings import by_key, refusal
 
 
 def generated(share, server=None, installed=True):

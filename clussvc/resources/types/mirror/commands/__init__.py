@@ -10,10 +10,10 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.model.resources.mirrors import format_size
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.commands.creation import request_of
 from clussvc.resources.types.mirror.operations import creation
+from clussvc.resources.types.mirror.values import format_size
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query
 from cluster_cli.commands.kinds import (

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.model.resources.mirrors import PHYSICAL_DISK
 from clussvc.resources.types.mirror.operations.creation import MirrorRequest, changes_for
+from clussvc.resources.types.mirror.values import PHYSICAL_DISK
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.session import Session, UsageError
 

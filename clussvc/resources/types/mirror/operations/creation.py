@@ -15,9 +15,9 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.model.resources.mirrors import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK, format_size
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.mirror import requests
+from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK, format_size
 
 XFS_BYTES_MIN: Final = 320 << 20
 SIZE_TOLERANCE: Final = 0.99

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.domains import is_address
 from clussvc.resources.types.shares.domain.tools import Tools, field
+from clussvc.resources.types.shares.values.domains import is_address
 
 DNS_TIMEOUT_S: Final = 5.0
 ANSWER_TIMEOUT_S: Final = 6.0

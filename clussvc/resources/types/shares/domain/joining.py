@@ -13,13 +13,13 @@ from typing import Final
 
 from clussvc.linux.files import sync_directory
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.domains import KEYTAB, DomainSettings, IdMapping, parse_range
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.shares.domain import dns_tombstone, keytab, membership
 from clussvc.resources.types.shares.domain import tools as samba
 from clussvc.resources.types.shares.domain.accounts import SIDS
 from clussvc.resources.types.shares.domain.controllers import Controller, find_controller, require_same_time
 from clussvc.resources.types.shares.domain.membership import Membership
+from clussvc.resources.types.shares.values.domains import KEYTAB, DomainSettings, IdMapping, parse_range
 
 SYSTEM_PYTHON: Final = "/usr/bin/python3"
 JOIN_TIMEOUT_S: Final = 120.0

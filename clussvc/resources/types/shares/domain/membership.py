@@ -16,8 +16,8 @@ from typing import Final
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources import samba_settings
-from clussvc.model.resources.domains import DomainSettings, IdMapping
+from clussvc.resources.types.shares.values import samba_settings
+from clussvc.resources.types.shares.values.domains import DomainSettings, IdMapping
 
 RECORD: Final = "domain.json"
 KRB5_CONF: Final = "krb5.conf"

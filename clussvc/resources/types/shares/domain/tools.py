@@ -18,12 +18,12 @@ from typing import Final
 
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.syscalls import memfd_create
-from clussvc.model.resources.domains import is_address
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.domain import namespace
 from clussvc.resources.types.shares.domain.membership import KRB5_CONF, Membership
 from clussvc.resources.types.shares.smb_conf import global_section
+from clussvc.resources.types.shares.values.domains import is_address
 
 SOCKET_DIRECTORY: Final = "/run/samba/winbindd"
 """Where the Samba of Debian, Ubuntu, Fedora, RHEL and SUSE looks for winbindd."""

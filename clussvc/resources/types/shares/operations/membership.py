@@ -14,7 +14,6 @@ from clussvc import api
 from clussvc.api.requests import Change, plain
 from clussvc.api.support.arguments import assigned
 from clussvc.model.operations import OPERATIONS_LEVEL
-from clussvc.model.resources import domains
 from clussvc.operations import waits
 from clussvc.operations.cluster import Aborted, Cluster, Failed, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step
@@ -22,6 +21,7 @@ from clussvc.operations.run import Run
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations import properties
 from clussvc.resources.types.shares.operations.jobs import Server, failure, find_server, owner_of, run_job
+from clussvc.resources.types.shares.values import domains
 
 WAIT_S: Final = 180.0
 _OUTCOME_UNKNOWN: Final = ("job-interrupted", "node-unreachable", "not-online", "internal-error")

@@ -9,10 +9,10 @@ from typing import Any
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
-from clussvc.model.resources import domains
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations.jobs import Server, failure
+from clussvc.resources.types.shares.values import domains
 
 
 def uses_keytab_of(server: Server, name: Mapping[str, Any]) -> bool:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from clussvc.model.resources.samba_settings import cancellations
 from clussvc.resources.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict
 from clussvc.resources.hooks.views import Change, ResourceView
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 from clussvc.resources.types.shares.overlaps import SERVER, SHARE, overlap_warnings
 from clussvc.resources.types.shares.smb_options.openings import smb_openings
+from clussvc.resources.types.shares.values.samba_settings import cancellations
 
 
 def samba_needs(resource: ResourceView) -> HostNeeds:

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.samba_settings import MODULES, by_key, key_of, modules_in, split
 from clussvc.resources.types.shares.smb_options.properties import Values, settings_of
+from clussvc.resources.types.shares.values.samba_settings import MODULES, by_key, key_of, modules_in, split
 
 SYNC_MODULE: Final = "syncops"
 HANGS_ON_FLUSH: Final = "io_uring"

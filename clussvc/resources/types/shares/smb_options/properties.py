@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources import samba_settings
-from clussvc.model.resources.samba_settings import ACCESS_LISTS, key_of, split
 from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.shares.values import samba_settings
+from clussvc.resources.types.shares.values.samba_settings import ACCESS_LISTS, key_of, split
 
 Values = Mapping[str, PropertyValue]
 

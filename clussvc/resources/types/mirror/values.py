@@ -14,8 +14,6 @@ MIRROR_REPLICA: Final = "Mirror Replica"
 DISK_TYPES: Final = (PHYSICAL_DISK, MIRRORED_DISK)
 """The types that mount a file system. A Mirrored Disk satisfies every request for a Physical Disk."""
 
-PROGRESS_MARK: Final = "% done"
-"""It follows the percentage in the status of a replica that is being resynchronised or verified."""
 FIRST_PORT: Final = 7788
 DISK_BYTES_MIN: Final = 32 << 20
 
