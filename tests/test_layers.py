@@ -38,6 +38,7 @@ PARTS_OF_A_TYPE = {
     "values": (CORE, "model"),
     "requests": (CORE, "api"),
     "operations": (CORE, "operations"),
+    "report": (CORE, "diagnostics"),
     "handler": (ADAPTER, "admin"),
     "exporter": (ADAPTER, "metrics"),
     "commands": (INTERFACE, "cluster_cli"),

@@ -24,7 +24,7 @@ from prometheus_client.core import Metric
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.resilience import ResilienceCache
-from clussvc.diagnostics.status.databases import database_nodes
+from clussvc.diagnostics.rules.replication import reporting_nodes
 from clussvc.http_server import PLAIN_TEXT, HttpServer, Limits, Request, Response
 from clussvc.linux.net.freebind import bind_early
 from clussvc.metrics import health
@@ -137,7 +137,7 @@ class _MetricsSource:
 
     def text(self) -> str:
         """Return the current metrics."""
-        figures = self._access.figures(nodes) if (nodes := database_nodes(self._access.config())) else NO_FIGURES
+        figures = self._access.figures(nodes) if (nodes := reporting_nodes(self._access.config())) else NO_FIGURES
         config, view = self._access.config(), self._access.view()
         self._tally.catch_up(config)
         can_act = health.can_act(view)

@@ -38,7 +38,7 @@ class JobFailed(Failed):
 
 def only_reads(name: str) -> bool:
     """Return whether a job changes nothing. It then needs no quorum, is not audited, and also runs in a dry run."""
-    return name.rpartition(".")[2].startswith(("check", "inspect"))
+    return name.replace(":", ".").rpartition(".")[2].startswith(("check", "inspect"))
 
 
 def run_job(cluster: Cluster, resource: str, name: str, *, node: str = "", **arguments: object) -> Any:

@@ -10,7 +10,7 @@ from clussvc.resources.sdk.replication.kept_data import KeptData, delete_kept, l
 from clussvc.resources.sdk.switchover import Demotion, is_in_sync, require_current_data
 from clussvc.resources.types.base import Copies
 from clussvc.resources.types.leadership import Leadership, Promotion
-from clussvc.resources.types.replica_type import ReplicaType
+from clussvc.resources.types.replica_type import RebuildableType, ReplicaType
 
 __all__ = [
     "MODE_PROPERTIES",
@@ -24,6 +24,7 @@ __all__ = [
     "Observation",
     "Primary",
     "Promotion",
+    "RebuildableType",
     "ReplicaConnection",
     "ReplicaStatus",
     "ReplicaType",

@@ -13,6 +13,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.packages import discovery, guard
 from clussvc.resources.types.manifests import Manifest
+from clussvc.resources.types.replication import requests as replica_requests
 from cluster_cli.commands import cards
 from cluster_cli.commands.cards import Card, Cell
 from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of
@@ -32,11 +33,16 @@ def describe(session: PageSession, kind: str, name: str, types: Sequence[str]) -
     if kind == "resource":
         details["cards"] += map(_plain, _metrics_card(session, name))
     for manifest in discovery.manifests(fresh=True):
-        if not any(map(manifest.has_type, types)) or not discovery.has_part(manifest, "commands"):
+        applies = any(map(manifest.has_type, types)) or (
+            manifest.word == "replica" and _has_replicas(session, kind, name)
+        )
+        if not applies or not discovery.has_part(manifest, "commands"):
             continue
         try:
             guard.load(manifest, f"{manifest.package}.commands")
-            details["commands"] += filter(None, (_form(one, kind, name) for one in commands_of(manifest.word).values()))
+            offered = {form["command"].split()[-1] for form in details["commands"] if not manifest.types}
+            commands = (command for command in commands_of(manifest.word).values() if command.path[-1] not in offered)
+            details["commands"] += filter(None, (_form(command, kind, name) for command in commands))
             details["cards"] += guard.call(manifest, functools.partial(_cards, session, manifest, kind, name))
         except (CommandRefused, CommandFailed) as refused:
             details["problems"].append(refused.report.message)
@@ -47,6 +53,13 @@ def describe(session: PageSession, kind: str, name: str, types: Sequence[str]) -
             log.exception("The cards of %s failed.", manifest.package)
             details["problems"].append(discovery.broken(manifest, f"raised {type(error).__name__}").message)
     return details
+
+
+def _has_replicas(session: PageSession, kind: str, name: str) -> bool:
+    try:
+        return kind == "group" and bool(session.call(replica_requests.describe(name)))
+    except (CommandRefused, CommandFailed):
+        return False
 
 
 def _cards(session: PageSession, manifest: Manifest, kind: str, name: str) -> list[dict[str, Any]]:

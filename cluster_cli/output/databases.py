@@ -12,7 +12,11 @@ Data = Mapping[str, Any]
 
 def lag(node: Data, kind: str) -> str:
     """Format the receive or replay lag. It is empty if it is unknown."""
-    size, time_ms = node[f"{kind}_lag_bytes"], node[f"{kind}_lag_ms"]
+    return amount(node[f"{kind}_lag_bytes"], node[f"{kind}_lag_ms"])
+
+
+def amount(size: int | None, time_ms: int | None) -> str:
+    """Format a lag in bytes and in time."""
     if not size:
         return "" if size is None else "0"
     return units.rounded(size, "B") + (f"/{units.rounded(time_ms, 'ms')}" if time_ms else "")

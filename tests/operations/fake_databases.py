@@ -12,7 +12,7 @@ from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.postgresql import requests as postgresql_requests
 from clussvc.resources.types.postgresql.commands.procedure import creation
-from clussvc.resources.types.postgresql.operations.database import set_private
+from clussvc.resources.types.replication.operations.replica_set import set_private
 from tests.operations.harness import Scenario, cancel, lose_coordinator, prepared_access
 
 NODES = ("NODE1", "NODE2", "NODE3")

@@ -208,7 +208,8 @@ def record_position(world):
 
 
 def required_position(world):
-    return world.access.config().resource_named("SQL Primary").history.position
+    history = world.access.config().resource_named("SQL Primary").history
+    return history and history.position
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from clussvc.diagnostics.rules.replication import replications
 from clussvc.model.states import ResourceState
 from clussvc.operations.cluster import Failed
 from clussvc.resources.types.postgresql import requests as postgresql_requests
-from clussvc.resources.types.postgresql.operations import reinit
+from clussvc.resources.types.replication.operations import rebuild
 from tests.operations.fake_databases import DatabaseScenario
 from tests.operations.harness import cancel, run_command
 from tests.operations.scenarios.postgresql import Reinit
@@ -50,7 +50,7 @@ class SlowClone(DatabaseScenario):
 
 @pytest.fixture
 def world(monkeypatch):
-    monkeypatch.setattr(reinit, "ROUND_MS", 0)
+    monkeypatch.setattr(rebuild, "ROUND_MS", 0)
     return SlowClone()
 
 

@@ -7,8 +7,8 @@ import time
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.history.recorded import RecordedHistory
 from clussvc.diagnostics.resilience import Resilience, ResilienceCache
+from clussvc.diagnostics.rules.replication import reporting_nodes
 from clussvc.diagnostics.snapshot import NO_PROBES, Probes
-from clussvc.diagnostics.status.databases import database_nodes
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.model.config import Config, Group
 from clussvc.model.view import LiveView
@@ -27,7 +27,7 @@ def assess_with_history(
 ) -> Assessment:
     """Assess the cluster now, with replicas' figures and the history of the first problems or of one group."""
     history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only), group)
-    figures = access.figures(nodes) if (nodes := database_nodes(config, group)) else {}
+    figures = access.figures(nodes) if (nodes := reporting_nodes(config, group)) else {}
     return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures, probes)
 
 

@@ -34,7 +34,7 @@ from clussvc.model.suggestions import advice
 from clussvc.resources.hooks.problems import REPLICATE
 from clussvc.resources.hooks.views import restart_advice
 from clussvc.resources.known_types import find_type
-from clussvc.resources.replicas.exclusions import exclusions, missing_strict_replicas, node_options
+from clussvc.resources.replicas.exclusions import exclusions, has_modes, missing_strict_replicas, node_options
 from clussvc.resources.replicas.sync_set import is_spare
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
@@ -81,6 +81,8 @@ class Replication:
 
     primary: Resource
     """The resource that promotes a replica."""
+    replica: Resource
+    """The resource whose instances are the replicas."""
     group: Group
     """The parallel group of the replicas."""
     replicas: tuple[Replica, ...]
@@ -132,6 +134,16 @@ def replications(config: Config, figures: ClusterFigures = NO_FIGURES) -> list[R
     return found
 
 
+def reporting_nodes(config: Config, group: Group | None = None) -> list[Node]:
+    """Return the nodes that may have figures for the service of this group, or for any service."""
+    nodes: dict[NodeId, Node] = {}
+    for service in replications(config):
+        has_figures = has_modes(config, service.primary) and not uses_scores(config, service.primary)
+        if has_figures and (group is None or service.has(group)):
+            nodes |= {replica.node.id: replica.node for replica in service.replicas if replica.resource}
+    return [*nodes.values()]
+
+
 def _service(config: Config, primary: Resource, instances: list[Resource], figures: ClusterFigures) -> Replication:
     assert instances[0].instance_of is not None
     base, excluded = config.resources[instances[0].instance_of], exclusions(config, primary)
@@ -144,6 +156,7 @@ def _service(config: Config, primary: Resource, instances: list[Resource], figur
     replicas = (_replica(config, acting, config.nodes[key], owners.get(key), excluded.get(key, "")) for key in nodes)
     return Replication(
         primary=primary,
+        replica=base,
         group=config.groups[base.group],
         replicas=tuple(_with_figures(each, figures) for each in replicas),
         properties=complete_private(info, base.private) if info else base.private,

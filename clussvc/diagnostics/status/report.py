@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import encoded
@@ -16,7 +17,6 @@ from clussvc.diagnostics.rules.operation_problems import problems_of_other_group
 from clussvc.diagnostics.rules.patching import next_window, open_window
 from clussvc.diagnostics.snapshot import RESTART_PENDING
 from clussvc.diagnostics.status.constraint_report import capacity_rows, constraint_report
-from clussvc.diagnostics.status.databases import database_report
 from clussvc.diagnostics.status.node_cells import node_cells
 from clussvc.diagnostics.status.suspended import SUSPENDED, suspension_of
 from clussvc.global_update.instances import resource_instances
@@ -33,6 +33,7 @@ from clussvc.model.states import GroupState
 from clussvc.operations.rows import operation_row
 from clussvc.resources.alternatives import is_idle
 from clussvc.resources.known_types import find_type
+from clussvc.resources.types.manifests import BUILT_IN
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import (
@@ -153,13 +154,18 @@ def group_row(found: Assessment, group: Group) -> GroupHealth:
 
 
 def _database(found: Assessment, group: Group) -> DatabaseStatus | None:
-    service = next((each for each in found.replications if each.is_postgresql and each.has(group)), None)
-    if service is None:
+    service = next((each for each in found.replications if each.has(group)), None)
+    packages = (manifest for manifest in BUILT_IN if service and manifest.has_type(service.primary.type))
+    package = next((manifest.package for manifest in packages if manifest.reports_database), None)
+    if service is None or package is None:
         return None
     if not found.is_current:
         unknown = (replace(each, in_sync=None, lag_bytes=None, lag_ms=None) for each in service.replicas)
         service = replace(service, replicas=tuple(unknown))
-    return database_report(found.config, service, found.snapshot.now_ms)
+    report: DatabaseStatus = import_module(f"{package}.report").database_report(
+        found.config, service, found.snapshot.now_ms
+    )
+    return report
 
 
 def _nodes_without_replica(found: Assessment, group: Group) -> list[str]:

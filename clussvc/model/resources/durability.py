@@ -1,4 +1,4 @@
-"""The durability mode of a replicated PostgreSQL database and the options of its nodes, as read from properties."""
+"""The durability mode of a replicated service and the options of its nodes, as read from properties."""
 
 from __future__ import annotations
 
@@ -83,6 +83,13 @@ class Durability:
     def minimum(self) -> int:
         """The number of replicas without which no commit is acknowledged."""
         return max(self.count, 1) if self.strict else 0
+
+    @property
+    def title(self) -> str:
+        """The name of the mode."""
+        if self.asynchronous:
+            return "asynchronous"
+        return f"synchronous ({f'any {self.count}' if self.count else 'all in sync'}{', strict' * self.strict})"
 
     @property
     def remark(self) -> str:

@@ -36,6 +36,7 @@ class Job:
     """Shows a short text in the progress line of the command."""
     node: str = ""
     resource: str = ""
+    type: str = ""
     mount_point: str = ""
     """The mount point of the disk that the resource depends on; empty if there is none."""
 

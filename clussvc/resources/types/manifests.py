@@ -23,6 +23,8 @@ class Manifest(NamedTuple):
     """The location of an installed package; empty for a built-in one."""
     problem: str = ""
     """Why an installed package cannot be used."""
+    reports_database: bool = False
+    """Whether its module ``report`` fills the key ``database`` of a group's status. Only a built-in package can."""
 
     @property
     def is_built_in(self) -> bool:
@@ -41,6 +43,7 @@ BUILT_IN: Final = (
         help="Back up, restore and upgrade replicated PostgreSQL.",
         types=("PostgreSQL Leader", "PostgreSQL Copy"),
         object="PostgreSQL",
+        reports_database=True,
     ),
     Manifest(
         word="mirror",
@@ -55,5 +58,12 @@ BUILT_IN: Final = (
         help="Join file servers to Active Directory.",
         types=("File Server",),
         object="FileServer",
+    ),
+    Manifest(
+        word="replica",
+        package=f"{__package__}.replication",
+        help="Check, configure and rebuild the replicas of any replicated service.",
+        types=(),
+        object="Replica",
     ),
 )

@@ -19,7 +19,31 @@ from clussvc.resources.sdk.replication.kept_data import KeptData
 from clussvc.resources.types.base import ResourceType
 
 
-class ReplicaType(ResourceType):
+class RebuildableType(ResourceType):
+    """A replica that ``cluster replica`` can rebuild, and whose kept data it manages."""
+
+    @classmethod
+    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path:
+        """Return the directory with a replica's data. Without it, ``online`` must copy the primary's data."""
+        raise ClusterError("not-supported", f"the type {cls.info.name} does not say where a replica keeps its data")
+
+    @classmethod
+    def set_data_aside(cls, values: Mapping[str, PropertyValue], label: str) -> None:
+        """Keep the data of the stopped replica under this label, so that its start rebuilds it. May be repeated."""
+        kept_data.set_aside(cls.data_directory(values), label)
+
+    @classmethod
+    def kept_data(cls, values: Mapping[str, PropertyValue]) -> Sequence[KeptData]:
+        """Return the kept data on this node."""
+        return kept_data.list_kept(cls.data_directory(values))
+
+    @classmethod
+    def delete_kept_data(cls, values: Mapping[str, PropertyValue], label: str) -> None:
+        """Delete kept data permanently."""
+        kept_data.delete_kept(cls.data_directory(values), label)
+
+
+class ReplicaType(RebuildableType):
     """A replica of a service whose commits can wait for other replicas. ``online`` starts it read-only.
 
     A subclass also implements ``promote``, ``demote``, ``follow``, ``replication_position`` and ``has_position``.
@@ -66,23 +90,3 @@ class ReplicaType(ResourceType):
     def primary_remarks(self) -> Sequence[str]:
         """On the primary: return notes for its status. Called every few seconds, like ``observe_replicas``."""
         return ()
-
-    @classmethod
-    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path:
-        """Return the directory with a replica's data. Without it, ``online`` must copy the primary's data."""
-        raise ClusterError("not-supported", f"the type {cls.info.name} does not say where a replica keeps its data")
-
-    @classmethod
-    def set_data_aside(cls, values: Mapping[str, PropertyValue], label: str) -> None:
-        """Keep the data of the stopped replica under this label, so that its start rebuilds it. May be repeated."""
-        kept_data.set_aside(cls.data_directory(values), label)
-
-    @classmethod
-    def kept_data(cls, values: Mapping[str, PropertyValue]) -> Sequence[KeptData]:
-        """Return the kept data on this node."""
-        return kept_data.list_kept(cls.data_directory(values))
-
-    @classmethod
-    def delete_kept_data(cls, values: Mapping[str, PropertyValue], label: str) -> None:
-        """Delete kept data permanently."""
-        kept_data.delete_kept(cls.data_directory(values), label)

@@ -13,9 +13,11 @@ from clussvc.model.messages import Message
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.operations.jobs import only_reads
-from clussvc.packages.discovery import manifests
+from clussvc.packages.discovery import manifest_of, manifests
 
 JOBS_LEVEL: Final = 3
+ANY_TYPE: Final = "replica"
+"""The package whose jobs, named ``replica:JOB``, work with the resources of other packages."""
 
 
 def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str, name: str, arguments: str) -> Plain:
@@ -26,16 +28,19 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
     if not only_reads(name):
         handler.catch_up()
     config, resource, node = handler.config, handler.resource(resource_name), handler.node(node_name)
-    manifest = next((manifest for manifest in manifests(fresh=True) if manifest.has_type(resource.type)), None)
+    word, _, function = name.rpartition(":")
+    own = (manifest for manifest in manifests(fresh=True) if manifest.has_type(resource.type))
+    manifest = manifest_of(word) if word == ANY_TYPE else None if word else next(own, None)
     if manifest is None:
         template = "No plug-in on {node} has jobs for the type {type} of {resource!r}. Check its name and the package."
         message = Message(template, node=handler.node(None).name, type=resource.type, resource=resource.name)
         raise Refused(Report(code="plugin-missing", status=50, message=message))
     start = {
-        "job": name,
+        "job": function,
         "arguments": given,
         "node": node.name,
         "resource": resource.name,
+        "type": resource.type,
         "values": complete_private(handler.type_info(resource.type), properties_on_node(config, resource, node.id)),
         "mount_point": mount_point_of(config, resource, node.id),
     }

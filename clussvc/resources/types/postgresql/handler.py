@@ -17,9 +17,9 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.operations.jobs import only_reads
 from clussvc.resources.known_types import find_type
-from clussvc.resources.replicas.exclusions import exclusions
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
+from clussvc.resources.types.replication.handler import parts_of
 
 if TYPE_CHECKING:
     from clussvc.resources.types.postgresql.requests import DatabaseParts
@@ -34,7 +34,7 @@ class PostgreSQLHandler(PackageHandler):
     @answers(requests.describe)
     def describe(self, group: str) -> DatabaseParts:
         config, (service, replica) = self.config, self._database(group)
-        primary, own = service.primary, config.groups[service.primary.group]
+        primary, parts = service.primary, parts_of(config, service)
         position = primary.history.position if primary.history else None
         readers = [
             config.groups[each.group]
@@ -42,27 +42,11 @@ class PostgreSQLHandler(PackageHandler):
             if is_reader(config, each) and any(one.instance_of == replica.id for one in replicas_used_by(config, each))
         ]
         return {
-            "group": own.name,
-            "primary": primary.name,
-            "replica_group": service.group.name,
-            "replica": replica.name,
+            **parts,
             "reader_groups": [each.name for each in readers],
-            "started_groups": [each.name for each in (service.group, own, *readers) if each.persistent_state],
-            "owner": "" if own.owned is None else config.node_name(own.owned),
-            "term": primary.term,
+            "started_groups": [*parts["started_groups"], *(each.name for each in readers if each.persistent_state)],
             "position": f"{position.system}:{position.timeline}:{position.offset}" if position else "",
             "level": config.level,
-            "nodes": [
-                {
-                    "name": each.node.name,
-                    "up": each.node.up,
-                    "role": each.role,
-                    "in_sync": bool(each.in_sync),
-                    "excluded": exclusions(config, primary).get(each.node.id, ""),
-                    "group": config.groups[each.resource.group].name if each.resource else "",
-                }
-                for each in service.replicas
-            ],
         }
 
     @answers(requests.start_job)

@@ -13,6 +13,7 @@ repairing the server, the replica is terminated instead.
 
 from __future__ import annotations
 
+import json
 import threading
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -28,10 +29,12 @@ from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.property_bag import PropertyBag
+from clussvc.resources.sdk.replication.kept_data import KeptData
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.postgresql.backup import kept_data as kept_sets
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
 from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, property_verdicts, replica_verdicts
@@ -71,6 +74,7 @@ from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, log_file_of
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import Worker
+from clussvc.resources.types.replica_type import RebuildableType
 from clussvc.resources.value_rules import check_absolute
 
 WORKERS: Final[tuple[type[Worker], ...]] = (
@@ -88,7 +92,7 @@ NO_DATA_WARNING_S: Final = 10.0
 """How long a replica without data waits for a primary before it names its empty directory in a warning."""
 
 
-class PostgreSQLReplica(ResourceType):
+class PostgreSQLReplica(RebuildableType):
     """One replica of a PostgreSQL database."""
 
     claimed: ClassVar = {"Folder": "directory", "WalFolder": "directory"}
@@ -259,6 +263,33 @@ class PostgreSQLReplica(ResourceType):
     def claims(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Add the data directory below Folder."""
         return [*super().claims(values), f"directory:{values['Folder']}/data"]
+
+    @classmethod
+    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path:
+        """Return the data directory below Folder."""
+        return ReplicaLayout.of(values).data
+
+    @classmethod
+    def set_data_aside(cls, values: Mapping[str, PropertyValue], label: str) -> None:
+        """Keep the data with their tablespaces and WAL."""
+        kept_sets.set_aside(ReplicaLayout.of(values), label)
+
+    @classmethod
+    def kept_data(cls, values: Mapping[str, PropertyValue]) -> Sequence[KeptData]:
+        """Include what restores and upgrades have kept."""
+        return kept_sets.describe(ReplicaLayout.of(values))
+
+    @classmethod
+    def delete_kept_data(cls, values: Mapping[str, PropertyValue], label: str) -> None:
+        """Refuse what an unfinished upgrade may need, and a staged restore, whose server may still run."""
+        if (
+            label == kept_sets.STAGED
+            or json.loads(str(values.get("State.Upgrade") or "{}")).get("phase", "done") != "done"
+        ):
+            raise ClusterError(
+                "data-needed", f"a restore or an upgrade may need {label}. Use 'cluster postgresql discard'"
+            )
+        kept_sets.discard_unused(ReplicaLayout.of(values), label)
 
     def online(self) -> None:
         """Get data if there are none, start the server as a standby, and wait until it answers."""

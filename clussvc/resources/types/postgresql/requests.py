@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, TypedDict
+from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Change, Plain
 from clussvc.api.support.roles import Role
+from clussvc.resources.types.replication.requests import ReplicaParts
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow
@@ -13,28 +14,11 @@ if TYPE_CHECKING:
 OBJECT: Final = ApiObject("PostgreSQL")
 
 
-class DatabaseNode(TypedDict):
-    name: str
-    up: bool
-    role: str
-    in_sync: bool
-    excluded: str
-    group: str
-
-
-class DatabaseParts(TypedDict):
-    group: str
-    primary: str
-    replica_group: str
-    replica: str
+class DatabaseParts(ReplicaParts):
     reader_groups: list[str]
-    started_groups: list[str]
-    owner: str
-    term: int
     position: str
     """The WAL position that a node must have reached to be promoted; empty if there is none."""
     level: int
-    nodes: list[DatabaseNode]
 
 
 @OBJECT.query()

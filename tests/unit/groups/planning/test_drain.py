@@ -16,7 +16,10 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.progress import Operation, Stage, of_node
 from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.ids import RequestId
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.resources.known_types import known_types
+from clussvc.resources.types.catalogue import built_in_type
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SQL, cluster, group, resource
 
 NUMBERS = itertools.count(1)
@@ -123,7 +126,9 @@ def test_a_read_address_returns_only_when_the_replica_on_its_node_is_online():
         group("Read", 1),
         resource("Reader", "Read", type="PostgreSQL Reader", **database),
     )
-    config = with_instances(replace(config, level=3))[0]
+    declarations = (built_in_type(name).info for name in ("PostgreSQL Copy", "PostgreSQL Reader"))
+    types = {info.name.casefold(): RegisteredType(declaration=info) for info in declarations}
+    config = with_instances(replace(config, level=3, types={**known_types(config), **types}))[0]
     config = made(config, *plan(config, now_ms=NOW_MS).updates)
     config = made(config, drain(config, config.nodes[N1]).update)
 

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import sync_directory
+from clussvc.resources.sdk.replication.kept_data import KeptData, disk_usage_bytes
+from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in, quoted
+from clussvc.resources.types.postgresql.server.data_directory import refuse_second_server, version_of
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 
 STAGED: Final = "restore"
@@ -52,13 +54,35 @@ def discard(layout: ReplicaLayout, label: str) -> None:
 
 def size_bytes(data: Path) -> int:
     """Return the disk space of a set, with its tablespaces and WAL."""
-    total = 0
-    for root in (data, *data_sets.links_in(data).values()):
-        for directory, _, names in os.walk(root):
-            for name in names:
-                with contextlib.suppress(FileNotFoundError):
-                    total += Path(directory, name).lstat().st_blocks * 512
-    return total
+    return disk_usage_bytes(data, *data_sets.links_in(data).values())
+
+
+def describe(layout: ReplicaLayout) -> list[KeptData]:
+    """Return the kept sets."""
+    directories = {label: data_sets.directory_of(layout, label) for label in kept_labels(layout)}
+    return [
+        KeptData(label=label, path=str(data), size_bytes=size_bytes(data), version=version_of(data))
+        for label, data in directories.items()
+    ]
+
+
+def set_aside(layout: ReplicaLayout, label: str) -> None:
+    """Keep the present data under this label, unless there are none or that has been done."""
+    if not layout.directory.exists():
+        return
+    data_sets.finish_exchange(layout)
+    if layout.data.exists() and not data_sets.directory_of(layout, label).exists():
+        refuse_second_server(layout.data)
+        save_node_files(layout)
+        data_sets.exchange(layout, use="", keep_as=label)
+
+
+def discard_unused(layout: ReplicaLayout, label: str) -> None:
+    """Delete a kept set, unless a server runs on it."""
+    data_sets.finish_exchange(layout)
+    if label in kept_labels(layout):
+        refuse_second_server(data_sets.directory_of(layout, label))
+        discard(layout, label)
 
 
 def set_recovery(layout: ReplicaLayout, data: Path, settings: Mapping[str, str]) -> None:

@@ -10,7 +10,7 @@ from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import UNREACHABLE
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands import procedure
-from clussvc.resources.types.postgresql.commands.database import Database, failure
+from clussvc.resources.types.postgresql.commands.database import Database
 from clussvc.resources.types.postgresql.commands.repository import as_arguments, repository_options
 from clussvc.resources.types.postgresql.operations.backup_setup import HOOKS, backup_node
 from clussvc.resources.types.postgresql.operations.repository import (
@@ -19,6 +19,7 @@ from clussvc.resources.types.postgresql.operations.repository import (
     other_repository,
     time_text,
 )
+from clussvc.resources.types.replication.operations.replica_set import failure
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import GROUP, TEXT, Choice, Number, Word
 from cluster_cli.output import tables, terminal

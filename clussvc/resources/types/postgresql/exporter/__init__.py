@@ -8,11 +8,11 @@ from typing import Final
 from prometheus_client.core import Metric
 
 from clussvc.diagnostics.assessment import Assessment
-from clussvc.diagnostics.status.databases import MODES, mode_of
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.health import HealthStatus
 from clussvc.ports import ClusterAccess
 from clussvc.resources.types.postgresql.exporter.health_check import database_health
+from clussvc.resources.types.postgresql.report import MODES, databases, mode_of
 
 PATHS: Final = "/postgresql/GROUP/primary, /postgresql/GROUP/replica?lag=LIMIT: whether the server here has that role"
 _OF_NODES: Final = (
@@ -36,8 +36,9 @@ _OF_DATABASES: Final = (
 def metrics(found: Assessment) -> Iterator[Metric]:
     """Yield the families."""
     config, build = found.config, FamilyBuilder(found.config.name)
-    databases = (each for each in found.replications if each.is_postgresql)
-    services = [((config.groups[each.primary.group].name, each.primary.name), each) for each in databases]
+    services = [
+        ((config.groups[each.primary.group].name, each.primary.name), each) for each in databases(found.replications)
+    ]
     modes = [(*labels, mode, mode == mode_of(each)) for labels, each in services for mode in MODES]
     yield build.gauge("postgresql_durability", "1 for the configured durability mode.", "group resource mode", modes)
     blocked = [(*labels, each.blocks_commits) for labels, each in services]

@@ -15,6 +15,7 @@ from clussvc.model.config import Config
 from clussvc.model.resources.figures import ClusterFigures
 from clussvc.model.user_input import units
 from clussvc.model.view import LiveView
+from clussvc.resources.types.postgresql.report import databases
 
 ROLES: Final = ("primary", "read-write", "replica", "read-only", "sync", "async")
 _ALIASES: Final = {"leader": "primary", "master": "primary"}
@@ -31,7 +32,7 @@ def database_health(config: Config, view: LiveView, figures: ClusterFigures, pat
     name, _, role = path.rpartition("/")
     role = _ALIASES.get(role, role)
     group = config.group_named(unquote(name, errors="strict"))
-    services = (each for each in replications(observed(config, view), figures) if each.is_postgresql)
+    services = databases(replications(observed(config, view), figures))
     service = next((each for each in services if group is not None and each.has(group)), None)
     if service is None or role not in ROLES:
         remedy = f"Use /postgresql/GROUP/ROLE, with the group of a replicated database and one of: {', '.join(ROLES)}."

@@ -20,15 +20,14 @@ from clussvc.resources.types.postgresql.operations.database import (
     Database,
     Record,
     database_of,
-    failure,
     lock_database,
     require_release,
-    set_private,
     usage_error,
 )
 from clussvc.resources.types.postgresql.operations.jobs import run_job
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
 from clussvc.resources.types.postgresql.operations.reports import Findings, dismissing, set_outcome
+from clussvc.resources.types.replication.operations.replica_set import failure, set_private
 
 _PROPERTIES: Final = {"folder": "Folder", "port": "Port", "programs": "ProgramFolder"}
 

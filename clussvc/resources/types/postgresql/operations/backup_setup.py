@@ -14,15 +14,10 @@ from clussvc.operations.waits import wait_for
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import groups, repository
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
-from clussvc.resources.types.postgresql.operations.database import (
-    Database,
-    database_of,
-    failure,
-    lock_database,
-    usage_error,
-)
+from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database, usage_error
 from clussvc.resources.types.postgresql.operations.reports import dismissing, set_outcome
 from clussvc.resources.types.postgresql.operations.repository import location_of
+from clussvc.resources.types.replication.operations.replica_set import failure, require
 
 SYNC_TIMEOUT_S: Final = 60.0
 HOOKS: Final = {"command": "BackupCommand", "archive_command": "BackupArchiveCommand"}
@@ -128,7 +123,7 @@ def switch_over(run: Run, _: None) -> None:
     database = _with_primary(run)
     if not run.state.get("switched"):
         _request_switchover(run, database)
-    groups.require(wait_for(run, "group move", [database.group], None))
+    require(wait_for(run, "group move", [database.group], None))
 
 
 def _request_switchover(run: Run, database: Database) -> None:

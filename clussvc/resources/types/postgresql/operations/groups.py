@@ -11,7 +11,8 @@ from clussvc.operations import waits
 from clussvc.operations.cluster import Outcome, WaitState
 from clussvc.operations.jobs import NODE_RETURN_S, UNREACHABLE
 from clussvc.operations.run import Run
-from clussvc.resources.types.postgresql.operations.database import Database, failure
+from clussvc.resources.types.postgresql.operations.database import Database
+from clussvc.resources.types.replication.operations.replica_set import failure, require
 
 HasNewData = Callable[[str], bool]
 """Returns whether a node has the data that the operation has put in place, and they have not been promoted yet."""
@@ -125,12 +126,6 @@ def await_replicas(run: Run, database: Database, in_sync: Collection[str]) -> No
     run.progress("Waiting for the replicas...")
     for name in database.names():
         _wait(run, database, [name], functools.partial(poll, name))
-
-
-def require(outcome: Outcome) -> None:
-    """Fail unless a wait is done."""
-    if outcome.state is not WaitState.DONE:
-        raise failure(outcome.reason)
 
 
 def _online(run: Run, group: str) -> Outcome:

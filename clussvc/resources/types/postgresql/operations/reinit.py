@@ -1,39 +1,31 @@
-"""The replacement of one replica's data.
-
-It has no point of no return, because a copy can take hours, and a cancellation must be able to release the locks. The
-replica then goes on copying by itself.
-"""
+"""The replacement of one replica's data. Unlike a rebuild, it deletes the old data."""
 
 from __future__ import annotations
 
-import contextlib
 from typing import Any, Final
 
 from clussvc import api
 from clussvc.model.operations import OPERATIONS_LEVEL
-from clussvc.operations import waits
-from clussvc.operations.cluster import Failed, Outcome, WaitState
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
 from clussvc.resources.types.postgresql import requests
-from clussvc.resources.types.postgresql.operations import groups
-from clussvc.resources.types.postgresql.operations.database import database_of, failure, lock_database, start_time
+from clussvc.resources.types.postgresql.operations.database import database_of, lock_database
 from clussvc.resources.types.postgresql.operations.reports import set_outcome
-
-OUT_OF_SYNC_TIMEOUT_S: Final = 30.0
-MOVE_TIMEOUT_S: Final = 60.0
-ROUND_MS: Final = 3_000
-"""How often the progress of the copy is queried."""
+from clussvc.resources.types.replication.operations.rebuild import (
+    await_copy,
+    check_dispensable,
+    move_readers,
+    start_replica,
+    stop_and_await_removal,
+)
+from clussvc.resources.types.replication.operations.replica_set import failure, start_time
 
 
 def plan(cluster: Planner, group: str, node: str) -> Plan:
     """Check that the node has data that nothing depends on."""
     database = lock_database(cluster, group)
     node, instance = (database.node(node)[key] for key in ("name", "group"))
-    if node == database.owner:
-        raise failure(f"{database.group} is on {node}. Move it first with 'cluster group move'.", "bad-argument")
-    if not database.primary_node and not database.properties().get("Standby"):
-        raise failure(f"{database.group} has no primary, so the data on {node} may be needed. Start it first.")
+    warnings = check_dispensable(database, node)
     replica = database.job(node, "replica.inspect")
     if replica["obstacle"]:
         raise failure(f"{node}: {replica['obstacle']}.", "not-supported")
@@ -50,9 +42,6 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
     if is_restored:
         effect = f"The restored backup in {replica['data']} on {node} would be set aside and replaced."
         replacement = (keep_restored_data, None)
-    warnings = []
-    if set(database.names("in_sync")) - {database.owner} == {node}:
-        warnings.append(f"{node} has the last replica in sync. Until one is again, {database.group} cannot fail over.")
     steps: list[tuple[Action, Any]] = [(move_readers, None), (stop_replica, None), replacement]
     # A client that runs the steps itself could not return before their end, as --no-wait requires.
     if cluster.call(api.cluster.version()).get("level", 0) >= OPERATIONS_LEVEL:
@@ -68,38 +57,9 @@ def plan(cluster: Planner, group: str, node: str) -> Plan:
     )
 
 
-def move_readers(run: Run, _: None) -> None:
-    """Move the groups that would fail without the replica. One that cannot move does not prevent the repair."""
-    database, moved = database_of(run), run.state.get("moved", [])
-    users = [user for row in run.call(api.group.restart_steps(run.state["instance"])) for user in row["move_first"]]
-    for user in users:
-        if user == database.group or user in moved:
-            continue
-        run.progress(f"Moving resource group '{user}' away from {run.state['node']}...")
-        try:
-            target = run.call(api.node.best_target(user)) or None
-            run.change(api.group.move(user, target), moved=[*moved, user])
-        except Failed as failed:
-            run.progress(f"'{user}' was not moved: {failed.message}")
-        moved = run.state.get("moved", [])
-    if moved:
-        waits.wait_until_online(run, moved, MOVE_TIMEOUT_S)
-
-
 def stop_replica(run: Run, _: None) -> None:
     """Stop the replica, and wait until no commit depends on its data."""
-    database, node = database_of(run), run.state["node"]
-    if node == database.owner:
-        raise failure(f"{database.group} has moved to {node}, so its data were kept.", "bad-argument")
-    run.save(stopped=True)
-    groups.stop(run, database, run.state["instance"])
-
-    def poll() -> Outcome:
-        database.refresh()
-        reason = f"{node} is still needed as a synchronous replica, so its data were kept. Start another replica."
-        return Outcome(WaitState.PENDING if database.node(node)["in_sync"] else WaitState.DONE, reason)
-
-    groups.require(run.wait(poll, OUT_OF_SYNC_TIMEOUT_S))
+    stop_and_await_removal(run, database_of(run))
 
 
 def discard_data(run: Run, code: str) -> None:
@@ -122,19 +82,8 @@ def keep_restored_data(run: Run, _: None) -> None:
 
 def copy_data(run: Run, _: None) -> None:
     """Wait until the replica is online, and report the progress of its copy."""
-    group, node, instance = (run.state[key] for key in ("group", "node", "instance"))
-    run.progress(f"Rebuilding the replica on {node}. From here on, a cancellation ends only the wait.")
-    while True:
-        answer = run.call(api.cluster.progress("group online", [instance], ROUND_MS))
-        if not waits.rows_of(run, [instance])[0]["wanted"]:
-            raise failure(f"{instance} was taken offline before it was rebuilt. Start it to continue.")
-        if answer["progress"] == "done":
-            break
-        if answer["final"]:
-            raise failure(f"{instance} did not come online: {answer['why']}")
-        with contextlib.suppress(Failed):
-            _report_copy(run, group, node)
-        run.sleep(waits.PAUSE_S)
+    group, node = run.state["group"], run.state["node"]
+    await_copy(run, lambda: _report_copy(run, group, node))
     set_outcome(run, {"group": group, "node": node}, f"The replica on {node} has new data.")
 
 
@@ -142,12 +91,6 @@ def _report_copy(run: Run, group: str, node: str) -> None:
     for server in run.call(api.group.health(group))["database"]["nodes"]:
         if server["node"] == node and server["clone_percent"] is not None:
             run.progress(f"Copying the data to {node}: {server['clone_percent'] // 10 * 10}%...")
-
-
-def start_replica(run: Run) -> None:
-    """Start the replica again if it has kept its data."""
-    if run.state.get("stopped"):
-        run.change(api.group.online(run.state["instance"]))
 
 
 _STEPS: Final = (Step(move_readers), Step(stop_replica), Step(discard_data), Step(keep_restored_data), Step(copy_data))

@@ -26,7 +26,6 @@ from clussvc.resources.types.postgresql.operations.data_exchange import (
 from clussvc.resources.types.postgresql.operations.database import (
     Database,
     database_of,
-    failure,
     lock_database,
     refuse_during_upgrade,
     require_release,
@@ -36,6 +35,7 @@ from clussvc.resources.types.postgresql.operations.jobs import abort_job, run_jo
 from clussvc.resources.types.postgresql.operations.recovery_target import lost_commits, target_of
 from clussvc.resources.types.postgresql.operations.reports import dismissing
 from clussvc.resources.types.postgresql.operations.repository import location_of, other_repository
+from clussvc.resources.types.replication.operations.replica_set import failure
 
 _NOT_INHERITED: Final = re.compile(r"\s*(archive_|restore_command|recovery_|max_logical_replication_workers)", re.I)
 """With these settings, a copy would write into the archive of the original or take changes that are meant for it."""

@@ -16,10 +16,11 @@ from clussvc.resources.types.postgresql.operations.data_exchange import (
     choose_node,
     stop_database,
 )
-from clussvc.resources.types.postgresql.operations.database import RESTORE_RECORD, Record, database_of, failure
+from clussvc.resources.types.postgresql.operations.database import RESTORE_RECORD, Record, database_of
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
 from clussvc.resources.types.postgresql.operations.reports import set_outcome
 from clussvc.resources.types.postgresql.operations.restore import DISMISS, lock_for_exchange
+from clussvc.resources.types.replication.operations.replica_set import failure
 
 
 def plan(cluster: Planner, group: str, label: str | None = None, node: str | None = None) -> Plan:

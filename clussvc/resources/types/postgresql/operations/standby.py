@@ -16,15 +16,14 @@ from clussvc.resources.types.postgresql.operations.creation import Creation, cre
 from clussvc.resources.types.postgresql.operations.database import (
     Database,
     database_of,
-    failure,
     lock_database,
     require_release,
-    set_private,
     usage_error,
 )
 from clussvc.resources.types.postgresql.operations.jobs import run_job
 from clussvc.resources.types.postgresql.operations.reports import Findings, require_force, set_outcome
 from clussvc.resources.types.postgresql.operations.repository import require_pairs
+from clussvc.resources.types.replication.operations.replica_set import failure, set_private
 
 RECONNECT_TIMEOUT_S: Final = 20.0
 """How long the nodes may take to stream again after the source has restarted or switched over."""

@@ -16,9 +16,7 @@ from clussvc.resources.types.postgresql.operations.database import (
     Database,
     Record,
     database_of,
-    failure,
     lock_database,
-    start_time,
     usage_error,
 )
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
@@ -36,6 +34,7 @@ from clussvc.resources.types.postgresql.operations.upgrade_steps import (
     open_record,
     rollback_values,
 )
+from clussvc.resources.types.replication.operations.replica_set import failure, start_time
 
 
 def plan_upgrade(cluster: Planner, group: str, version: int, programs: str = "", force: bool = False) -> Plan:

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
-from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication, pending_settings, replications
-from clussvc.model.config import Config, Group, Node
+from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication, pending_settings
+from clussvc.model.config import Config
 from clussvc.model.states import ResourceState
 from clussvc.resources.replicas.exclusions import IN_ANOTHER_SITE, node_options
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import DatabaseServer, DatabaseStatus
 
+PRIMARY_TYPE: Final = "PostgreSQL Leader"
 SYNCHRONOUS: Final = "synchronous"
 QUORUM: Final = "quorum"
 ASYNCHRONOUS: Final = "asynchronous"
@@ -19,10 +21,9 @@ STANDBY: Final = "standby"
 MODES: Final = (SYNCHRONOUS, QUORUM, ASYNCHRONOUS, STANDBY)
 
 
-def database_nodes(config: Config, group: Group | None = None) -> list[Node]:
-    """Return the nodes that may have figures for the database of this group, or for any database."""
-    services = (each for each in replications(config) if each.is_postgresql and (group is None or each.has(group)))
-    return [*{one.node.id: one.node for each in services for one in each.replicas if one.resource}.values()]
+def databases(services: Iterable[Replication]) -> Iterator[Replication]:
+    """Yield the services that are PostgreSQL databases."""
+    return (service for service in services if service.primary.type == PRIMARY_TYPE)
 
 
 def mode_of(service: Replication) -> str:

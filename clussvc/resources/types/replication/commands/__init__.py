@@ -1,0 +1,6 @@
+"""``cluster replica``: imports the modules that declare its commands."""
+
+import importlib
+
+for _name in ("status", "durability", "data"):
+    importlib.import_module(f"{__name__}.{_name}")

@@ -1,0 +1,49 @@
+"""The API object Replica. Services with a primary and replicas, for the ``cluster replica`` commands."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NotRequired, TypedDict
+
+from clussvc.api.requests import ApiObject
+from clussvc.api.support.roles import Role
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationRow
+
+OBJECT: Final = ApiObject("Replica")
+
+
+class ReplicaNode(TypedDict):
+    name: str
+    up: bool
+    role: str
+    in_sync: bool
+    excluded: str
+    group: str
+    lag_bytes: NotRequired[int | None]
+    lag_ms: NotRequired[int | None]
+    status: NotRequired[str]
+
+
+class ReplicaParts(TypedDict):
+    group: str
+    primary: str
+    replica_group: str
+    replica: str
+    started_groups: list[str]
+    owner: str
+    term: int
+    has_sync_set: NotRequired[bool]
+    options: NotRequired[list[str]]
+    """The properties that the primary or its replicas have."""
+    nodes: list[ReplicaNode]
+
+
+@OBJECT.query()
+def describe(group: str) -> ReplicaParts:
+    """Return the groups, resources and nodes of the service whose primary or replicas are in this group."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations.rebuild")
+def rebuild(group: str, node: str) -> OperationRow:
+    """Set the data of one replica aside, and wait until it has copied the primary."""
