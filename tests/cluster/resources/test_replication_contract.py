@@ -58,7 +58,7 @@ class Journal:
         self.written.append(f"entry {len(self.written)}")
 
     def nodes(self):
-        return json.loads(self.run("replica", "status", "JOURNAL", "--json"))["nodes"]
+        return json.loads(self.run("replica", "status", "JOURNAL", "--output", "json"))["nodes"]
 
     def settle(self):
         """Check that the primary has every write. Return the primary, the acknowledger and the spare."""
@@ -114,7 +114,7 @@ def test_a_rebuild_keeps_the_old_data_until_they_are_discarded(journal):
     assert "Move it first" in journal.run("replica", "rebuild", "JOURNAL", primary.name, "--force", status=1)
     journal.run("replica", "rebuild", "JOURNAL", acknowledger.name, "--force")
     journal.settle()
-    (kept,) = json.loads(journal.run("replica", "kept", "JOURNAL", "--json"))
+    (kept,) = json.loads(journal.run("replica", "kept", "JOURNAL", "--output", "json"))
     assert acknowledger.name == kept["node"]
     must(acknowledger, f"grep start {kept['path']}/entries")
     journal.run("replica", "discard", "JOURNAL", kept["label"], "--force")
