@@ -351,21 +351,26 @@ OF_DATABASES = (
     *("slot-sync WEB on", "adopt WEB --rollback", "follow WEB --address 192.0.2.1/24 --source host=a"),
 )
 """tests/postgresql runs these commands with real databases."""
+OF_REPLICATED_SERVICES = (
+    *(f"postgresql {line}" for line in OF_DATABASES),
+    *(f"replica {verb} WEB" for verb in ("status", "durability", "kept")),
+    *("replica configure-node WEB NODE1 --never-promoted", "replica rebuild WEB NODE1", "replica discard WEB label"),
+)
 
 
-@pytest.mark.parametrize("line", OF_DATABASES)
+@pytest.mark.parametrize("line", OF_REPLICATED_SERVICES)
 def test_a_database_command_refuses_a_group_of_another_kind(line, run, access):
     run("group create WEB")
     before = access.config()
 
-    refused = run(f"postgresql {line}")
+    refused = run(line)
 
     assert refused.exit_code and "WEB" in refused.output and "Usage" not in refused.output
     assert before.resources == access.config().resources
 
 
 def test_no_command_is_left_untested():
-    lines = [*TOUR.splitlines(), *NEED_MORE, *(f"postgresql {line}" for line in OF_DATABASES)]
+    lines = [*TOUR.splitlines(), *NEED_MORE, *OF_REPLICATED_SERVICES]
     tested = {program.split(shlex.split(line)).path for line in lines}
 
     assert [] == [path for path, _ in program.all_commands() if path not in tested]
