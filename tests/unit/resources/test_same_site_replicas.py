@@ -5,7 +5,9 @@ from dataclasses import replace
 import pytest
 
 from clussvc.model.config import Config, Group, Node, Resource
-from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions
+from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.resources.replicas.exclusions import exclusions
+from clussvc.resources.types.leadership import Leadership
 
 
 def excluded(owner, sites, **private):
@@ -13,9 +15,10 @@ def excluded(owner, sites, **private):
         number: Node(id=number, name=f"n{number}", addresses=("192.0.2.1",), port=3343, site=site)
         for number, site in enumerate(sites, 1)
     }
-    primary = Resource(id="p", name="Primary", type=PRIMARY_TYPE, group="g", private=private)
+    primary = Resource(id="p", name="Primary", type="Leadership", group="g", private=private)
     config = Config(cluster="c", name="C", level=2, nodes=nodes, groups={"g": Group(id="g", name="G", owner=owner)})
-    return set(exclusions(replace(config, resources={"p": primary}), primary))
+    types = {"leadership": RegisteredType(declaration=Leadership.info)}
+    return set(exclusions(replace(config, types=types, resources={"p": primary}), primary))
 
 
 @pytest.mark.parametrize(("owner", "expected"), [(1, {3, 4}), (3, {1, 2, 4}), (4, set()), (None, set())])
