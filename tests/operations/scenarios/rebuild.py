@@ -2,13 +2,12 @@
 
 from clussvc.operations.jobs import only_reads
 from clussvc.resources.types.replication import requests
-from tests.operations.fake_databases import Data, DatabaseScenario
+from tests.operations.fake_databases import DatabaseScenario
 
 
 class Rebuild(DatabaseScenario):
     def __init__(self):
         super().__init__()
-        self.disks["SQL"]["NODE3"].data = Data("damaged")
         inquire = self.access.inquire
         self.access.inquire = lambda asked, nodes=(): (
             {nodes[0]: {"state": self.run_job(asked["start"])}}
@@ -33,4 +32,4 @@ class Rebuild(DatabaseScenario):
 
     def check(self, row):
         self.assert_serves("old")
-        assert self.kept() == [[], [], ["damaged"]] or row["status"] != "succeeded"
+        assert self.kept() == [[], [], ["old"]] or row["status"] != "succeeded"
