@@ -51,10 +51,16 @@ def parse_delay(text: str) -> int:
     return int(text) if text.isdecimal() and len(text) < 10 and int(text) <= DELAY_MAX_S else 0
 
 
+def node_list(values: Values, name: str) -> list[str]:
+    """Return the items of a list. A script's properties are not declared, so its list is text with commas."""
+    value = values.get(name)
+    items = value if isinstance(value, tuple | list) else (item.strip('" ') for item in str(value or "").split(","))
+    return [str(item) for item in items if item]
+
+
 def node_entries(values: Values, name: str) -> dict[str, str]:
     """Parse a list of NODE or NODE=VALUE. The keys are case-folded."""
-    value = values.get(name)
-    parts = (str(each).partition("=") for each in (value if isinstance(value, tuple | list) else [value]) if each)
+    parts = (item.partition("=") for item in node_list(values, name))
     return {node.strip().casefold(): text.strip() for node, _, text in parts}
 
 

@@ -63,12 +63,14 @@ class Journal:
     def settle(self):
         """Check that the primary has every write. Return the primary, the acknowledger and the spare."""
 
-        def roles():
-            rows = sorted(self.nodes(), key=lambda row: (row["role"] != "primary", not row["in_sync"]))
-            is_complete = rows[0]["role"] == "primary" and rows[1]["in_sync"] and "spare" in rows[2]["excluded"]
-            return is_complete and [self.lab.named(row["name"]) for row in rows]
+        rows = []
 
-        primary, acknowledger, spare = wait_until(roles, "one replica is in sync, and one is a spare", limit_s=60)
+        def is_settled():
+            rows[:] = sorted(self.nodes(), key=lambda row: (row["role"] != "primary", not row["in_sync"]))
+            return rows[0]["role"] == "primary" and rows[1]["in_sync"] and "spare" in rows[2]["excluded"]
+
+        wait_until(is_settled, "one replica is in sync, and one is a spare", limit_s=40)
+        primary, acknowledger, spare = (self.lab.named(row["name"]) for row in rows)
         assert self.written == self.ask(primary, "read")
         self.write(primary)
         return primary, acknowledger, spare
@@ -125,9 +127,6 @@ def test_a_restarted_acknowledger_is_not_promoted_until_it_is_forced(journal):
     primary, acknowledger, _ = journal.settle()
     instance = next(row["group"] for row in journal.nodes() if row["name"] == primary.name)
     journal.run("group", "stop", "JOURNAL", "--wait")
-    journal.run("group", "start", "JOURNAL", "--wait")
-    assert journal.settle()[:2] == (primary, acknowledger)
-    journal.run("group", "stop", "JOURNAL", "--wait")
     journal.run("group", "stop", "REPLICAS", "--wait")
     must(primary, "mv /run/journal/data /run/journal/saved")
     journal.run("group", "start", "REPLICAS", "--wait")
@@ -136,7 +135,7 @@ def test_a_restarted_acknowledger_is_not_promoted_until_it_is_forced(journal):
     wait_until(lambda: "that it had acknowledged" in journal.run("explain", "JOURNAL"), "the reason")
     assert all(row["role"] != "primary" for row in journal.nodes())
 
-    journal.run("group", "stop", instance, "--wait")
+    journal.run("group", "stop", instance, "--wait", "--force")
     must(primary, "rm -r /run/journal/data; mv /run/journal/saved /run/journal/data")
     journal.run("group", "start", instance, "--wait")
     assert journal.settle()[0] is primary

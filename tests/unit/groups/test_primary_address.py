@@ -6,7 +6,9 @@ import pytest
 
 from clussvc.groups import promotion
 from clussvc.model.config import Config, Group, Interface, Node, Resource
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.catalogue import built_in_type
 
 REPLICA = Resource(id="replica", name="replica", type="PostgreSQL Copy", group="replicas")
 
@@ -17,7 +19,9 @@ def address_for(monkeypatch, *, state=ResourceState.ONLINE, released=False, inte
     nodes = {key: Node(id=key, name=f"n{key}", addresses=(f"10.0.{key}.1", f"10.1.{key}.1"), port=1) for key in (1, 2)}
     nodes[2] = replace(nodes[2], interfaces=interfaces)
     group = Group(id="sql", name="SQL", owner=1, released=released)
-    return promotion.primary_address(Config(cluster="c", name="c", nodes=nodes, groups={"sql": group}), replica, 2)
+    types = {primary.type.casefold(): RegisteredType(declaration=built_in_type(primary.type).info)}
+    config = Config(cluster="c", name="c", level=3, nodes=nodes, groups={"sql": group}, types=types)
+    return promotion.primary_address(config, replica, 2)
 
 
 @pytest.mark.parametrize("state", [ResourceState.ONLINE_PENDING, ResourceState.ONLINE, ResourceState.OFFLINE_PENDING])

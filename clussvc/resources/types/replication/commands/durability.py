@@ -8,7 +8,7 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.model.resources.durability import REMARK_PREFIX, Durability, NodeOptions
+from clussvc.model.resources.durability import REMARK_PREFIX, Durability, NodeOptions, node_list
 from clussvc.resources.types.replication.commands.replicas import POLL_INTERVAL_S, Replicas
 from clussvc.resources.types.replication.operations.replica_set import failure
 from cluster_cli.commands import preview
@@ -127,7 +127,7 @@ def set_node(
         ("Delays", delay, f"{node}={delay}"),
     ):
         if wanted is not None:
-            old = before.get(name) or ()
+            old = node_list(before, name)
             others = [each for each in old if each.partition("=")[0].strip().casefold() != node.casefold()]
             changes[name] = [*others, entry] if wanted else others
     if not changes:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
+import socketserver
 import subprocess
+import threading
 from dataclasses import replace
 
+import msgspec
 import pytest
 
 from clussvc.model.monitor_messages import (
@@ -16,9 +20,11 @@ from clussvc.model.monitor_messages import (
     SyncSetAnswered,
     SyncSetRequested,
 )
+from clussvc.model.resources.switchover import PrimaryView
 from clussvc.resources.sdk.validation import call_check
 from clussvc.resources.types.ocf import clones, crm_shims
 from clussvc.resources.types.ocf.program import find_agent
+from clussvc.resources.types.ocf.service_client import NOT_FOUND, SOCKET_NAME
 from tests.adapters.resources.conftest import spec
 from tests.adapters.resources.types.ocf import test_ocf_agent
 from tests.adapters.resources.types.ocf.test_ocf_agent import TYPE, metadata, needs_agents
@@ -39,6 +45,21 @@ def answer(driver, *nodes):
     return told
 
 
+def serve_forced_view(directory):
+    """Answer as a service does after a forced promotion. Return the function that stops it."""
+    view = PrimaryView(attribute="a", term=1, obstacle="", planned=False, awaited=False, forced=True)
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            is_for_primary = self.rfile.read().startswith(f"switchover\0{LEAD.resource}\0".encode())
+            self.wfile.write(b"\0" + msgspec.json.encode(view) if is_for_primary else bytes([NOT_FOUND]))
+
+    with contextlib.chdir(directory):
+        server = socketserver.UnixStreamServer(SOCKET_NAME, Handler)
+    threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+    return lambda: (server.shutdown(), server.server_close())
+
+
 def start_leader(driver):
     driver.send(OpenResource(spec=replace(LEAD, node_name="NODE1")))
     driver.send(BringOnline(resource=LEAD.resource, epoch=1))
@@ -50,7 +71,6 @@ def test_a_replica_with_a_negative_or_missing_score_is_not_promoted(agent, drive
     assert ONLINE is driven.online(as_copy(spec("copy#1", "OCF Agent", **agent(PROMOTABLE, monitor=MONITOR)))).state
 
     start_leader(driven)
-    answer(driven)
 
     report = driven.wait_state(LEAD, ONLINE, FAILED)
     assert FAILED is report.state and "" == (tmp_path / "state").read_text()
@@ -58,7 +78,7 @@ def test_a_replica_with_a_negative_or_missing_score_is_not_promoted(agent, drive
 
 
 @pytest.mark.parametrize("forced", [False, True])
-def test_the_score_is_read_again_before_a_promotion_unless_that_is_forced(agent, driven, tmp_path, forced):
+def test_the_score_is_read_again_before_a_promotion_unless_that_is_forced(agent, driven, tmp_path, forced, request):
     (tmp_path / "state.score").write_text("-5")
     copy = as_copy(spec("copy#1", "OCF Agent", **agent(PROMOTABLE, monitor=MONITOR)))
     driven.send(OpenResource(spec=replace(copy, looks_alive_interval_ms=60_000, is_alive_interval_ms=60_000)))
@@ -66,6 +86,8 @@ def test_the_score_is_read_again_before_a_promotion_unless_that_is_forced(agent,
     assert [-5] == [each.fitness for each in driven.wait(ReplicaStatusReported).standings]
     driven.wait_state(copy, ONLINE)
 
+    if forced:
+        request.addfinalizer(serve_forced_view(tmp_path))
     start_leader(driven)
     if forced:
         answer(driven, "NODE1")
