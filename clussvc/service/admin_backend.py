@@ -115,7 +115,11 @@ class AdminBackend:
 
     def view(self) -> LiveView:
         """Return this node's live state."""
-        view, problems = self._runtime.view(), self._parts.type_problems.problems(self.config())
+        view = self._runtime.view()
+        try:
+            problems = self._parts.type_problems.problems(self.config())
+        except ClusterError:
+            return view  # There is no configuration yet.
         return replace(view, type_problems=problems) if problems else view
 
     def execute(
