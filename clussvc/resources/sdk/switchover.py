@@ -22,9 +22,9 @@ from clussvc.model.resources.switchover import (
     encode_record,
 )
 from clussvc.model.suggestions import command
+from clussvc.resources.sdk.sockets import service_client
+from clussvc.resources.sdk.sockets.service_link import ServiceLink
 from clussvc.resources.types.base import CANNOT_ASK, Resource
-from clussvc.resources.types.ocf import service_client
-from clussvc.resources.types.ocf.service_link import ServiceLink
 
 ANSWER_TIMEOUT_MS: Final = 15_000
 """How long to wait for the reports of other replicas."""

@@ -32,8 +32,8 @@ from clussvc.model.resources.node_attributes import ATTRIBUTES_LEVEL, attributes
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess
+from clussvc.resources.sdk.sockets.service_client import INVALID, NOT_CONNECTED, NOT_FOUND
 from clussvc.resources.types.ocf.metadata import duration_ms
-from clussvc.resources.types.ocf.service_client import INVALID, NOT_CONNECTED, NOT_FOUND
 from clussvc.service.agents.attribute_writer import UNDECIDED, AttributeWriter
 from clussvc.service.agents.status import active_resources, clone_state, status_xml, switchover_view
 

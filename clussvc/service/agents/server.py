@@ -1,6 +1,6 @@
 """Unix socket in the run directory, on which the service answers OCF agents. Only the service's user may connect.
 
-:mod:`clussvc.resources.types.ocf.service_client` describes the framing.
+:mod:`clussvc.resources.sdk.sockets.service_client` describes the framing.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Final
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.ports import ClusterAccess
-from clussvc.resources.types.ocf.service_client import DEFERRED_DIRECTORY, INVALID, RETRY_S, SOCKET_NAME, TIMEOUT_S
+from clussvc.resources.sdk.sockets.service_client import DEFERRED_DIRECTORY, INVALID, RETRY_S, SOCKET_NAME, TIMEOUT_S
 from clussvc.service.agents.attribute_writer import AttributeWriter
 from clussvc.service.agents.requests import AgentRequests
 

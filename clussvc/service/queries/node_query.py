@@ -20,7 +20,7 @@
   ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints; a resource
              that runs on the node is checked only if it is listed in ``restarting``
   check ...  see :mod:`clussvc.service.queries.config_checks`
-  check-now  see :mod:`clussvc.resources.types.health.check_socket`
+  check-now  see :mod:`clussvc.resources.sdk.sockets.check_socket`
   paths      which of the ``paths`` exist, and why they cannot be checkpointed
   probe      see :mod:`clussvc.service.queries.probes`
   suspension see :mod:`clussvc.service.queries.suspension`
@@ -331,7 +331,7 @@ class NodeQueries:
         return {"problems": [result[0] for result in results], "unexamined": [result[2] for result in results]}
 
     def _check_now(self, question: Payload) -> Payload:
-        from clussvc.resources.types.health.check_socket import check_now
+        from clussvc.resources.sdk.sockets.check_socket import check_now
 
         own = question["resources"][self._access.config().node_name(self._access.node_id())]
         return check_now(self._node_config.run, own, question["ticket"])

@@ -10,9 +10,9 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL
+from clussvc.resources.sdk.sockets.check_socket import ANSWER_WITHIN_S, CheckSocket
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.health.check import Check
-from clussvc.resources.types.health.check_socket import ANSWER_WITHIN_S, CheckSocket
 
 RESUME_POLL_S: Final = 0.05
 

@@ -32,8 +32,8 @@ from clussvc.model.resources.clone_state import (
     member_attribute,
     promotion_attribute,
 )
+from clussvc.resources.sdk.sockets.service_link import ServiceLink
 from clussvc.resources.types.base import Resource
-from clussvc.resources.types.ocf.service_link import ServiceLink
 
 LISTEN_MS: Final = 5_000
 RETRY_MS: Final = 200

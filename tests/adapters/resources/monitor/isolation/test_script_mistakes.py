@@ -33,9 +33,9 @@ from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
 from clussvc.resources.monitor.isolation.rate_limit import BURST
+from clussvc.resources.sdk.sockets.service_client import SOCKET_NAME
 from clussvc.resources.types.base import Process, Properties, Resource
 from clussvc.resources.types.config_check import ConfigCheck
-from clussvc.resources.types.ocf.service_client import SOCKET_NAME
 from clussvc.resources.types.script.generic_script import ScriptResource
 from clussvc.resources.types.script.loader import BASIC_ENTRY_POINTS
 from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS

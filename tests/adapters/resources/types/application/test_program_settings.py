@@ -29,7 +29,7 @@ from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.user_input.config_files import ConfigFile
 from clussvc.resources.sdk.output_tail import with_output
-from clussvc.resources.types.health.check_socket import check_now
+from clussvc.resources.sdk.sockets.check_socket import check_now
 from clussvc.service.resource_types.standalone_monitor import COMMAND
 from tests.adapters.resources.conftest import Driver, alive, read_pid, spec, wait_until
 

@@ -8,8 +8,8 @@ import pytest
 from clussvc.global_update.updates import CreateResource
 from clussvc.linux.host import pacemaker
 from clussvc.model.resources.clone_state import CloneState, DataPosition, Member, Role
+from clussvc.resources.sdk.sockets.service_link import connect
 from clussvc.resources.types.ocf.cold_start import expire_score, newest_nodes
-from clussvc.resources.types.ocf.service_link import connect
 from clussvc.service.agents.server import AgentServer
 from tests.cli.fake_access import FakeAccess
 

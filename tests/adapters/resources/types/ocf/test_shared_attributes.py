@@ -11,8 +11,8 @@ from clussvc.global_update.updates import CreateGroup, CreateResource, NodeDown,
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.resources.node_attributes import ATTRIBUTES_MAX, VALUE_LENGTH_MAX
 from clussvc.model.view import PeerView
+from clussvc.resources.sdk.sockets.service_link import DISCONNECTED, connect
 from clussvc.resources.types.ocf.crm_shims import install_shims
-from clussvc.resources.types.ocf.service_link import DISCONNECTED, connect
 from clussvc.service.agents.attribute_writer import AttributeWriter
 from clussvc.service.agents.server import AgentServer
 from tests.cli.fake_access import FakeAccess

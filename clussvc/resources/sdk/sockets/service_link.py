@@ -1,4 +1,4 @@
-"""Access of an OCF resource to the node attributes that its node's service shares with the cluster."""
+"""Access of a resource to the node attributes that its node's service shares with the cluster."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.sockets import service_client
+from clussvc.resources.sdk.sockets.service_client import DEFERRED_DIRECTORY, NOT_FOUND, SOCKET_NAME, TIMEOUT_S
 from clussvc.resources.types.base import CANNOT_ASK
-from clussvc.resources.types.ocf import service_client
-from clussvc.resources.types.ocf.service_client import DEFERRED_DIRECTORY, NOT_FOUND, SOCKET_NAME, TIMEOUT_S
 
 DISCONNECTED: Final = {"CLUSSVC_AGENT_CLIENT": ""}
 """Environment that keeps the shims from contacting the service, for actions that must not wait for it."""

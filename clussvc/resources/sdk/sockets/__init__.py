@@ -1,0 +1,1 @@
+"""The sockets between a resource and the service of its node."""
