@@ -18,16 +18,24 @@ CATALOGUE = (f"{TYPES}.catalogue", f"{TYPES}.manifests")
 MAY_NAME_TYPES = (
     *PACKAGES,
     *CATALOGUE,
+    # Importers, with their command and their node query; the lab; templates.
     "cluster_cli.importers",
+    "cluster_cli.commands.administration.importing",
+    "clussvc.service.agents.installed",
     "cluster_cli.lab",
     "cluster_cli.templates",
     # Compatibility with earlier releases and with cluster.exe.
     "clussvc.compat",
     "clussvc.model.aliases",
+    "clussvc.service.database_job_main",
     "cluster_cli.cluster_exe.windows",
     # Network Load Balancing is a subsystem, which its type only starts and stops.
     "clussvc.nlb",
+    "clussvc.admin.handlers.nlb",
+    "clussvc.global_update.apply.farm_events",
     "cluster_cli.nlb",
+    # The public interface offers Leadership as a base class.
+    "clussvc.plugin.replication",
 )
 PROVIDER_KINDS = "clussvc.model.resources.traits"
 """It defines the names under which any address and any disk can be requested. Types of packages can stand for them."""
@@ -36,28 +44,6 @@ HOMONYMS = {
     ("clussvc.quorum.devices.stores.objects", "container"),  # Azure's word for a bucket.
     ("clussvc.linux.host.distribution", "postgresql"),  # A package, which users' scripts may ask about.
 }
-
-REMAINING = {
-    "clussvc.admin.handlers.nlb",
-    "clussvc.diagnostics.rules.group_problems",
-    "clussvc.diagnostics.rules.replication",
-    "clussvc.diagnostics.status.report",
-    "clussvc.global_update.apply.farm_events",
-    "clussvc.model.resources.ocf_agents",
-    "clussvc.plugin.replication",
-    "clussvc.resources.sdk.switchover",
-    "clussvc.service.agents.requests",
-    "clussvc.service.agents.server",
-    "clussvc.service.database_job_main",
-    "clussvc.service.queries.mirror_disks",
-    "clussvc.service.queries.node_query",
-    "clussvc.service.queries.probes",
-    "clussvc.service.resource_types.resource_tester",
-    "cluster_cli.commands",
-    "cluster_cli.commands.administration.importing",
-    "cluster_cli.commands.services.group_creation",
-}
-"""The modules that still name a type. This list may only shrink."""
 
 
 @functools.cache
@@ -81,7 +67,10 @@ def name_constants(module):
 def mentions(module, tree):
     """Yield the names of types in a module, and its imports of a type's code or of a constant with a type's name."""
     yield from (repr(name) for name in names_in(tree) if (module, name) not in HOMONYMS)
-    for node in ast.walk(tree):
+    # Imports for the type checker run nothing.
+    guards = (node for node in tree.body if isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING")
+    for_checker = {statement for guard in guards for statement in guard.body}
+    for node in (node for node in ast.walk(tree) if node not in for_checker):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names if is_within(alias.name, *PACKAGES))
         elif (
@@ -98,7 +87,7 @@ def test_only_types_importers_templates_and_compatibility_code_name_a_type():
     checked = (module for module in MODULES if not is_within(module, *MAY_NAME_TYPES, PROVIDER_KINDS))
     found = {module: names for module in checked if (names := sorted(set(mentions(module, tree_of(module)))))}
 
-    unexpected = [f"{module}: {', '.join(names)}" for module, names in found.items() if module not in REMAINING]
+    unexpected = [f"{module}: {', '.join(names)}" for module, names in found.items()]
     assert not unexpected, "\n".join(unexpected)
 
 

@@ -11,12 +11,17 @@ from clussvc.model.states import ResourceState
 from clussvc.nlb.config.port_rule import PortRule, parse_rule
 from clussvc.nlb.config.properties import AGREED_PROPERTIES, PLANNED_DRAIN_S, TYPE_NAME, list_property, team_id
 from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
-from clussvc.nlb.host_warnings import SETTINGS
+from clussvc.nlb.host_warnings import SETTINGS, is_host_warning
 
 
 def has_balancer(resources: Iterable[Resource]) -> bool:
     """Return whether one of the resources makes its node a load-balancing host."""
     return any(each.type == TYPE_NAME for each in resources)
+
+
+def host_warnings_of(resource: Resource) -> list[str]:
+    """Return the warnings that a load-balancing host has raised. Status reports them for its farm."""
+    return [text for key, text in resource.warnings.items() if resource.type == TYPE_NAME and is_host_warning(key)]
 
 
 def drains_connections(resource: Resource) -> bool:

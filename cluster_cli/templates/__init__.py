@@ -30,7 +30,7 @@ from clussvc.model.resources.resource_type import RESET_CONNECTIONS
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
 from clussvc.packages.discovery import directory_of, manifests
 from cluster_cli.inputs.lists import split_list
-from cluster_cli.session import CommandFailed
+from cluster_cli.session import CommandFailed, Session
 
 SHIPPED: Final = Path(__file__).parent
 SCRIPTS: Final = (
@@ -410,3 +410,12 @@ def _optional_properties(resource: _Planned) -> Iterator[Assigned]:
 
 def _assigned(name: str, text: str) -> Assigned:
     return Assigned(name=name, text=text, parts=split_list(text))
+
+
+def with_mirror(session: Session, changes: list[Change], given: Mapping[str, str]) -> list[Change]:
+    """Return a template's changes with a mirrored disk in place of the shared one, if the value ``mirror`` is given."""
+    if not given.get("mirror"):
+        return changes
+    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
+
+    return in_place_of_disk(session, changes, given)

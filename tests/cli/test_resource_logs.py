@@ -37,7 +37,9 @@ class Nodes(FakeAccess):
         if name in self.silent:
             return {"silent": self.silent[name]}
         node_id, clock = self.config().node_named(name).id, {"ahead_ms": self.ahead_ms.get(name, 0)}
-        there = SimpleNamespace(config=self.config, redactor=self.redactor, node_id=lambda: node_id)
+        there = SimpleNamespace(
+            config=self.config, redactor=self.redactor, call_hook=self.call_hook, node_id=lambda: node_id
+        )
         return json.loads(json.dumps(page.answer_page(there, self.directory / name, question | clock) | clock))
 
     def write(self, node, at_ms, *texts, resource="app", instance=""):

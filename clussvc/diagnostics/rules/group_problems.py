@@ -38,8 +38,7 @@ from clussvc.model.resources.failures import (
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
-from clussvc.nlb.config.properties import TYPE_NAME as NLB
-from clussvc.nlb.host_warnings import is_host_warning
+from clussvc.nlb.balancers import host_warnings_of
 from clussvc.resources import check_policy
 from clussvc.resources.alternatives import is_idle, is_subnet_missing, permits_group, without_spares
 from clussvc.resources.checkpoints import unsaved_warnings
@@ -311,7 +310,7 @@ def warning_problems(snapshot: Snapshot) -> Iterator[Problem]:
         group, name = config.groups[resource.group], resource.name
         owner = "" if group.owned is None else config.node_name(group.owned)
         problem = of_resource(config, resource)
-        of_host = [text for key, text in resource.warnings.items() if resource.type == NLB and is_host_warning(key)]
+        of_host = host_warnings_of(resource)
         for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
             step = advice("The warning ends when its cause is fixed. For details:", "events list", {"object": name})
             summary = f"{name} has a warning on {owner}"

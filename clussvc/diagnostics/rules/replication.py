@@ -37,7 +37,6 @@ from clussvc.resources.known_types import find_type
 from clussvc.resources.replicas.exclusions import exclusions, has_modes, missing_strict_replicas, node_options
 from clussvc.resources.replicas.sync_set import is_spare
 
-PRIMARY_TYPE: Final = "PostgreSQL Leader"
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"
 SPARE: Final = "is kept as a spare"
@@ -91,11 +90,6 @@ class Replication:
     """The private properties of the replica resource, with their defaults."""
     is_standby_cluster: bool = False
     """Whether all replicas follow an external source. The primary resource then promotes none."""
-
-    @property
-    def is_postgresql(self) -> bool:
-        """Whether it is a database of the built-in PostgreSQL types."""
-        return self.primary.type == PRIMARY_TYPE
 
     @property
     def wanted_in_sync(self) -> int:

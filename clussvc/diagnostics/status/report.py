@@ -25,7 +25,7 @@ from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
 from clussvc.model.problems import Health, Problem, worst
-from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
+from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, agent_type
 from clussvc.model.resources.replicas import PROGRESS_MARK
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sites import displayed_site
@@ -252,7 +252,7 @@ def _addresses(found: Assessment, group: Group) -> tuple[list[str], list[str]]:
     for resource in config.resources_of(group.id):
         if is_idle(resource):
             continue
-        parameter = ADDRESS_PARAMETERS.get(agent_type(resource.private)) if resource.type == OCF_TYPE else None
+        parameter = ADDRESS_PARAMETERS.get(agent_type(resource.private))
         for name in (name for name in resource.private if name.casefold() == parameter):
             configured.append(str(resource.private[name]))
             in_use.append(str(_values_in_use(found, resource, [name])[name]))

@@ -6,7 +6,6 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-OCF_TYPE: Final = "OCF Agent"
 INSTANCE: Final = "ResourceInstance"
 """The private property that holds OCF_RESOURCE_INSTANCE. It is not called "Instance" because property names ignore
 case, and the db2 agent has a parameter of that name."""

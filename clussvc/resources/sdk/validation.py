@@ -12,12 +12,15 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.errors import describe_error
 from clussvc.resources.sdk.property_bag import plain_text
 from clussvc.resources.types.base import ResourceType, declares_suspension, suspension_obstacle_of
 from clussvc.resources.types.signatures import VALUES, has_parameters
 
+TRIAL_ID: Final = ResourceId("trial")
+"""The id of the resource in a test of its type."""
 VALIDATION_TIMEOUT_MS: Final = 10_000
 CLAIMS_TIMEOUT_MS: Final = 2_000
 PROBLEMS_MAX: Final = 20

@@ -121,6 +121,12 @@ class ResourceType(ABC):
     claimed: ClassVar[Mapping[str, str]] = {}
     """The properties that name something which no other resource may use, each with its kind; see ``claims``."""
 
+    must_notice_kill: ClassVar[bool] = False
+    """True if a test of the type fails when the health checks pass after its processes were killed."""
+
+    fatal_warnings: ClassVar[str] = ""
+    """A regular expression for the logged warnings that fail a test of the type, although a cluster tolerates them."""
+
     def __init__(self, resource: Resource) -> None:
         self.resource = resource
 

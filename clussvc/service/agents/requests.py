@@ -21,6 +21,7 @@ A node without quorum refuses all but the first two at once, so that no agent wa
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import Final
 
 import msgspec
 
@@ -30,14 +31,16 @@ from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import encodable
 from clussvc.model.resources.node_attributes import ATTRIBUTES_LEVEL, attributes_of
 from clussvc.model.states import NodePhase
+from clussvc.model.user_input.pacemaker_durations import duration_ms
 from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess
 from clussvc.resources.sdk.sockets.service_client import INVALID, NOT_CONNECTED, NOT_FOUND
-from clussvc.resources.types.ocf.metadata import duration_ms
 from clussvc.service.agents.attribute_writer import UNDECIDED, AttributeWriter
 from clussvc.service.agents.status import active_resources, clone_state, status_xml, switchover_view
 
 Reply = tuple[int, str]
+
+DELAY_MS_MAX: Final = 3_600_000
 
 
 class AgentRequests:
@@ -84,7 +87,9 @@ class AgentRequests:
                 value = attributes_of(node, transient=transient).get(name)
                 return (NOT_FOUND, "") if value is None else (0, value)
             case ["set", name, value, delay]:
-                refusal = self._writer.write(node.id, name, value, transient=transient, delay_ms=duration_ms(delay))
+                refusal = self._writer.write(
+                    node.id, name, value, transient=transient, delay_ms=min(duration_ms(delay) or 0, DELAY_MS_MAX)
+                )
             case ["delete", name]:
                 refusal = self._writer.write(node.id, name, None, transient=transient)
             case _:

@@ -77,11 +77,12 @@ from clussvc.model.view import Channel
 from clussvc.ports import ClusterAccess
 from clussvc.resources.alternatives import idle_if_owned
 from clussvc.resources.checkpoints import PATHS_TOPIC
+from clussvc.service.agents.installed import answer_agents
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
 from clussvc.service.queries.figures import answer_figures
 from clussvc.service.queries.jobs import answer_job
-from clussvc.service.queries.probes import answer_agents, answer_probes
+from clussvc.service.queries.probes import answer_probes
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.setup.node_config import NodeConfig

@@ -21,7 +21,6 @@ from clussvc.ports import ClusterAccess
 from clussvc.resources.hooks.calls import call_for_each
 from clussvc.resources.sdk.probing import can_probe, run_probes
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_type
-from clussvc.resources.types.ocf.program import find_agent
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.second_copies import CopyDetector, SecondCopyWatch
 from clussvc.setup.leftovers import update_guards
@@ -94,11 +93,6 @@ def _probe_here(
     found |= {each.resource: _MANAGED for each in probes if each.resource in managed}
     redactor = access.redactor()  # An agent may print its parameters.
     return {key: replace(each, text=redactor.redact(each.text)) for key, each in found.items()}
-
-
-def answer_agents(question: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return which of the requested OCF agents are not installed on this node."""
-    return {"missing": [name for name in question["agents"] if not find_agent(name).is_installed()]}
 
 
 def _may_have_probe(inspector: TypeInspector, type_name: str) -> bool:

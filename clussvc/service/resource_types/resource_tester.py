@@ -49,9 +49,8 @@ from clussvc.model.settings import PROFILES
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.text import readable
 from clussvc.resources.monitor.logs.store import StoredLog, store_directory
-from clussvc.resources.sdk.validation import call_check, call_ready, call_suspension_obstacle
+from clussvc.resources.sdk.validation import TRIAL_ID, call_check, call_ready, call_suspension_obstacle
 from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.script.generic_script import ALIVE_WHILE_STOPPED, TRIAL_ID, GenericScript
 from clussvc.service.resource_types.standalone_monitor import StandaloneMonitor
 
 PENDING_MS: Final = 60_000
@@ -65,8 +64,6 @@ SLOW_S: Final = 5.0
 LAST_LINES: Final = 10
 PROBLEM_CHARS_MAX: Final = 500
 NAME: Final = TRIAL_ID
-_SCRIPT_ERROR: Final = re.compile(rf"\w+ of the script (failed:|returned) .*|{ALIVE_WHILE_STOPPED}.*", re.DOTALL)
-"""Pattern of the script errors that fail the test, although a cluster would only log them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -251,7 +248,7 @@ class _LifecycleTest:
                     f"No failure was detected for {NOTICE_S:.0f} s after its processes were killed. If it needs them, "
                     "is_alive must check that it works."
                 )
-                if self._spec.type == GenericScript.info.name:
+                if TypeCatalogue().find(self._spec.type).must_notice_kill:
                     problem.append("the health checks of the script report it alive although nothing runs")
 
     def _settled(self, *states: ResourceState, limit_s: float | None = None) -> ResourceReported:
@@ -297,7 +294,9 @@ class _LifecycleTest:
         ]
         self._outcome.said += dict.fromkeys(warned)
         known = " ".join(step.trouble for step in self._outcome.steps)
-        errors = dict.fromkeys(found[0] for found in map(_SCRIPT_ERROR.search, warned) if found)
+        pattern = TypeCatalogue().find(self._spec.type).fatal_warnings
+        matches = (re.search(pattern, text, re.DOTALL) for text in warned if pattern)
+        errors = dict.fromkeys(match[0] for match in matches if match)
         if new := [error[:PROBLEM_CHARS_MAX] for error in errors if error not in known]:
             self._outcome.steps.append(ResourceTestStep(name="entry points", took_ms=0, trouble="; ".join(new)))
         self._outcome.said += _last_lines(self._directory / "monitor.log")

@@ -19,10 +19,10 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import without_outcome
 from clussvc.model.reports import Report
-from clussvc.model.resources.ocf_agents import NO_VALIDATION, OCF_TYPE
+from clussvc.model.resources.ocf_agents import NO_VALIDATION
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.user_input.text import read_text
-from cluster_cli.importers import file_servers, keepalived, pacemaker
+from cluster_cli.importers import OCF_TYPE, file_servers, keepalived, pacemaker
 from cluster_cli.importers.file_servers import destination
 from cluster_cli.importers.file_servers.plan import Plan as SharesPlan
 from cluster_cli.importers.file_servers.sources import FILE_BYTES_MAX, Source, decode

@@ -59,11 +59,7 @@ def _resources(session: Session, name: str, template_name: str, given: Mapping[s
     if level < 2:
         level_1.refuse_subnets(changes)
         changes = changes if "log" in given else [*map(level_1.without_log_file, changes)]
-    if not given.get("mirror"):
-        return changes
-    from clussvc.resources.types.mirror.commands.creation import in_place_of_disk
-
-    return in_place_of_disk(session, changes, given)
+    return templates.with_mirror(session, changes, given)
 
 
 def _created_screen(session: Session, name: str, other_groups: Sequence[str]) -> Screen:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from clussvc.model.resources.ocf_agents import OCF_TYPE
 from clussvc.model.user_input.pacemaker_durations import duration_ms
+from cluster_cli.importers import OCF_TYPE
 from cluster_cli.importers.pacemaker.cib import Cib, flag, role_of
 from cluster_cli.importers.pacemaker.plan import ImportedResource, ImportPlan
 from cluster_cli.importers.pacemaker.tracking import Values

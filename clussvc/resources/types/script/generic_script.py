@@ -40,7 +40,7 @@ from clussvc.resources.replicas.modes import NODE_PROPERTIES
 from clussvc.resources.replicas.replica_lag import Observation
 from clussvc.resources.sdk import paths
 from clussvc.resources.sdk.errors import CallAborted
-from clussvc.resources.sdk.validation import as_problems
+from clussvc.resources.sdk.validation import TRIAL_ID, as_problems
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Properties, Resource, text_property
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
@@ -58,8 +58,6 @@ UNCONFIRMED_ALIVE_MAX: Final = 3
 """A script counts as always alive at this many True results without a False: before a stop, after ``offline``, and
 after ``terminate``.
 """
-TRIAL_ID: Final = ResourceId("trial")
-"""The id of the resource in ``cluster restype /check``."""
 ALIVE_WHILE_STOPPED: Final = "is_alive of the script returns true although everything was stopped"
 KNOWN_PROPERTIES: Final = "KNOWN_PROPERTIES"
 """The optional global in which a script lists the names of its properties."""
@@ -196,6 +194,8 @@ class GenericScript(ReplicaType):
     )
     knows_its_service: ClassVar[bool] = False
     runs_foreign_code: ClassVar[bool] = True
+    must_notice_kill: ClassVar[bool] = True
+    fatal_warnings: ClassVar[str] = rf"\w+ of the script (failed:|returned) .*|{ALIVE_WHILE_STOPPED}.*"
     reports_reload: ClassVar[bool] = True
 
     _always_alive: ClassVar[set[ResourceId]] = set()
