@@ -11,6 +11,7 @@ A replica without a report, such as one on a node of release 0.3.0, is not restr
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
@@ -223,6 +224,9 @@ def replica_view(config: Config, primary: Resource, node: NodeId) -> ReplicaView
     reports = _records(config, primary, ReplicaReport)
     own = reports.pop(node, None)
     last_node, last = last_primary(config, primary)
+    demoted = _records(config, primary, FinalPosition).get(node) if last_node == node else None
+    if last is not None and demoted is not None and demoted.term == last.term and demoted.position:
+        last = replace(last, position=demoted.position)
     unproven = tuple(report.unproven for report in reports.values() if report.unproven)
     proofs = {start: report.proof for report in reports.values() for start in report.proof_for}
     if primary.in_step or not primary.term:

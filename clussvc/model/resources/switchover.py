@@ -67,7 +67,7 @@ class PrimaryRecord:
 
     term: int = 0
     position: str = ""
-    """The position right after the promotion."""
+    """The position right after the promotion. In that node's own view, a final position replaces it."""
     limit: int = 0
     """How many replicas can acknowledge; 0 if all can."""
     acknowledgers: tuple[str, ...] = ()

@@ -68,6 +68,8 @@ class SyncSetKeeper(ABC):
         self._term = copies.term
         self._agreed = recorded_set(copies)
         self._proposed: SyncSet | None = None
+        self._is_answered = False
+        """Whether the previous step was a proposal that the log has answered."""
         self._followers = ReplicaTracker(now_ms=monotonic_ms(), down=copies.down)
         self._acknowledgers = Acknowledgers(acknowledgers_max) if acknowledgers_max else None
         self._spares: Names = frozenset()
@@ -257,6 +259,7 @@ class SyncSetKeeper(ABC):
 
     def step(self) -> bool:
         """Poll the server and carry out one step. Return whether there was one."""
+        was_answered, self._is_answered = self._is_answered, False
         observed = self.observe_replicas()
         if self._interrupted:
             return True  # The observation may be from before the suspension.
@@ -276,11 +279,15 @@ class SyncSetKeeper(ABC):
                     return False
             self._require(step)
         elif step is not None:
+            if self._proposed is None and len(step.nodes) == 1 < len(self._agreed.nodes) and not was_answered:
+                # A primary that receives nothing can still send. It must not remove its last possible successor.
+                step = self._agreed
             self._proposed = step
             read_quorum = step.read_quorum if self.compares_replicas else 0
             answer = self._resource.tell_copies(step.nodes, term=self._term, read_quorum=read_quorum)
             self._records_quorum = self.compares_replicas and answer.history is not None
             self._agreed, self._proposed, self._status_at_s = recorded_set(answer), None, 0.0
+            self._is_answered = True
         return step is not None
 
     def _view(self, observed: Observation) -> ReplicationView:

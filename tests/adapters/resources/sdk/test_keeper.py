@@ -296,5 +296,17 @@ def test_a_replica_that_is_behind_leaves_the_set_when_the_rule_was_bypassed(monk
     primary.observe_replicas = lambda: Observation(written=len(primary.data), has_rule=False)
     world.run(1)
     primary.observe_replicas = observe
-    world.run(1)
+    world.run(2)
     assert {primary.name} == world.agreed
+
+
+def test_a_primary_that_receives_nothing_keeps_its_last_replica_in_the_set(monkeypatch):
+    world, acknowledger = settled(monkeypatch)
+
+    def commit_without_answer(nodes, **_):
+        world.agreed = frozenset(nodes)
+        raise ClusterError("outcome-unknown", "")
+
+    world.leadership.resource.tell_copies, world.streaming = commit_without_answer, list
+    world.run(100)
+    assert {world.primary.name, acknowledger.name} == world.agreed
