@@ -1,5 +1,6 @@
 """Everyday operation of replicas: rewinds, new data, tablespaces, the server log and TLS."""
 
+import json
 import time
 
 import pytest
@@ -113,6 +114,18 @@ def test_reinit_needs_force_and_spares_the_primary(database):
     run(primary, "postgresql", "reinit", "SQL", replica.name, "--force")
 
     shell(replica, f"rmdir {DATA}.old")  # A directory that an administrator has set aside is still there.
+    assert_whole(database, replica)
+
+
+def test_a_rebuild_keeps_the_old_data_with_their_tablespaces(database):
+    primary, replica, _ = roles(database)
+
+    run(primary, "replica", "rebuild", "SQL", replica.name, "--force")
+
+    (kept,) = json.loads(run(primary, "replica", "kept", "SQL", "--output", "json"))
+    assert kept["label"] in run(primary, "postgresql", "kept", "SQL")
+    assert shell(replica, f"ls {kept['path']}/pg_tblspc/*/")
+    run(primary, "replica", "discard", "SQL", kept["label"], "--force")
     assert_whole(database, replica)
 
 
