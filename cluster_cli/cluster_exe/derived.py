@@ -1,4 +1,4 @@
-"""The cluster.exe form of commands that cluster.exe never had, derived from their declarations.
+"""What the cluster.exe syntax derives from the declarations: the calls of commands, and the grammar of new subjects.
 
 ``cluster postgresql reinit SQL NODE2 --force`` becomes ``cluster postgresql SQL NODE2 /reinit /yes``. Names lose their
 hyphens. An option that has the name of an action gets the prefix ``with``.
@@ -6,12 +6,20 @@ hyphens. An option that has the name of an action gets the prefix ``with``.
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Iterator
 from typing import Any
 
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT, WHAT_IF
-from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE, Invocation, ObjectSpec, OptionSpec, action, modifier
+from cluster_cli.cluster_exe.spec import (
+    ANY_ACTION,
+    ANY_CHANGE,
+    Invocation,
+    ObjectSpec,
+    OptionSpec,
+    action,
+    declared_command,
+    modifier,
+)
 from cluster_cli.commands import find_subject
 from cluster_cli.commands.common import converted
 from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of
@@ -19,7 +27,7 @@ from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
-_YES = modifier("yes", "", "Make the change even if it is risky.").of(*ANY_CHANGE, harmless=True)
+_YES = modifier("/yes", "Make the change even if it is risky.").of(*ANY_CHANGE, harmless=True)
 
 
 def object_of(word: str) -> ObjectSpec:
@@ -28,18 +36,19 @@ def object_of(word: str) -> ObjectSpec:
     for path, command in commands_of(word).items():
         names = " ".join(parameter.name.upper() for parameter in command.parameters if not parameter.flags)
         help_ = command.help.partition("\n")[0] + (f" Names: {names}." if names else "")
-        run = functools.partial(_run, path)
-        actions.append(action(_plain(path[-1]), "", help_, read_only=command.effect == "query", run=run))
+        is_query = command.effect == "query"
+        actions.append(action(f"/{_plain(path[-1])}", " ".join(path), help=help_, read_only=is_query))
         for name, parameter, _ in _options(command):
-            declared = modifier(name, f":{parameter.kind.name.upper()}" if parameter.kind else "", parameter.help)
-            modifiers[name] = modifiers.get(name, declared).of(*modifiers.get(name, declared).actions, actions[-1].name)
+            argument = f":{parameter.kind.name.upper()}" if parameter.kind else ""
+            declared = modifiers.get(name) or modifier(f"/{name}{argument}", parameter.help)
+            modifiers[name] = declared.of(*declared.actions, actions[-1].name)
     waiting = [WAIT.of(*ANY_ACTION)]
     if any(declared.name == WAIT.name for declared in actions):
         actions, waiting = [*map(_with_seconds, actions)], []
     options = (*actions, *modifiers.values(), *waiting, _YES, REASON, WHAT_IF, HELP)
     subject = find_subject(word)
     assert subject is not None
-    return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, subject.help)
+    return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, subject.help, _run)
 
 
 def _with_seconds(declared: OptionSpec) -> OptionSpec:
@@ -62,34 +71,42 @@ def _options(command: Command) -> Iterator[tuple[str, Parameter, bool]]:
                 yield f"with{name}" if name in actions else name, parameter, position == 0
 
 
-def _run(path: tuple[str, ...], session: Session, line: Invocation) -> Screen:
-    if session.whatif and commands_of(path[0])[path].effect == "local":
-        raise UsageError(f"/{line.action.name} does not support /whatif; nothing was done.")
+def _run(session: Session, line: Invocation) -> Screen:
+    words = line.declared.command
+    required = [one for one in declared_command(words).parameters if one.required and not one.flags]
+    if missing := required[len(line.args) :]:
+        raise UsageError(f"/{line.action.name} needs {missing[0].name.upper()} before it.")
     session.force = session.confirmed
     session.on_risk = "proceed" if session.force else "refuse"
-    return call(path, session, line)
+    return _call(declared_command(words), session, line, [*line.args])
 
 
-def call(path: tuple[str, ...], session: Session, line: Invocation) -> Screen:
-    """Run a command with the names and the options of a line."""
-    command, names = commands_of(path[0])[path], [*line.args]
+def call(session: Session, line: Invocation, words: str = "") -> Screen:
+    """Run the command of a line's action, or the one with these words.
+
+    Its arguments are the object's name, the value of the action, and then the modifiers that are named like the
+    remaining ones. Its options are the modifiers with their names.
+    """
+    names = [*line.args, line.value] if line.value else [*line.args]
+    return _call(declared_command(words or line.declared.command), session, line, names)
+
+
+def _call(command: Command, session: Session, line: Invocation, names: list[str]) -> Screen:
     values: dict[str, Any] = {}
     for parameter in (parameter for parameter in command.parameters if not parameter.flags):
+        if not names and parameter.required and line.spec.option(parameter.name):
+            names = [line.required(parameter.name)]
         count = len(names) if parameter.many else 1
-        if names[:count]:
+        if names:
             values[parameter.name] = _converted(parameter.name.upper(), parameter, names[:count])
         del names[:count]
     if names:
         raise UsageError(f"Unexpected argument {names[0]!r}; quote names that contain spaces.")
     for name, parameter, meaning in _options(command):
-        if line.has(name):
-            text = line.argument(name) or ""
+        if line.has(name) or parameter.required:
+            text = line.required(name) if parameter.required else line.argument(name) or ""
             texts = [*split_list(text)] if parameter.many else [text]
             values[parameter.name] = _converted(f"/{name}", parameter, texts) if parameter.kind else meaning
-    for parameter in command.parameters:
-        if parameter.required and parameter.name not in values:
-            wanted = f"/{_plain(parameter.flags[0])}" if parameter.flags else f"{parameter.name.upper()} before it"
-            raise UsageError(f"/{line.action.name} needs {wanted}.")
     return command.call(session, values)
 
 

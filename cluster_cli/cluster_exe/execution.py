@@ -18,9 +18,10 @@ from clussvc.model import messages
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import commands, streams
+from cluster_cli.cluster_exe import derived
 from cluster_cli.cluster_exe.objects import OBJECT_KEYWORDS
 from cluster_cli.cluster_exe.properties import with_files_read
-from cluster_cli.cluster_exe.spec import Invocation
+from cluster_cli.cluster_exe.spec import Invocation, declared_command
 from cluster_cli.cluster_exe.syntax import SyntaxProblem, parse, suggestion, usage
 from cluster_cli.cluster_exe.windows import without_windows_options, without_windows_values
 from cluster_cli.commands import DERIVED, is_derived
@@ -30,22 +31,6 @@ from cluster_cli.output import render
 from cluster_cli.session import CommandFailed, Session, report_of_error, wait_limit
 
 BAD_SYNTAX = 87
-
-_WITHOUT_WHAT_IF: Final = {
-    ("cluster", "create"),
-    ("cluster", "join"),
-    ("cluster", "addnodes"),
-    ("cluster", "console"),
-    ("cluster", "endsession"),
-    ("cluster", "backup"),
-    ("cluster", "recover"),
-    ("cluster", "startup"),
-    ("cluster", "testnotification"),
-    ("node", "start"),
-    ("node", "forcecleanup"),
-    ("resourcetype", "check"),
-}
-"""Actions that /whatif cannot preview, because they act on this machine or issue credentials."""
 
 _SINGLE_CLUSTER_OPTIONS: Final = (
     "ipaddress",
@@ -216,8 +201,9 @@ def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> rend
 
 def run_command(invocation: Invocation, session: Session) -> render.Screen:
     """Run a parsed command, or with /whatif show what it would do."""
-    if session.whatif and (invocation.object, invocation.action.name) in _WITHOUT_WHAT_IF:
-        message = f"/{invocation.action.name} does not support /whatif; nothing was done."
+    action = invocation.declared
+    if session.whatif and action.command and not action.read_only and not _has_dry_run(action.command):
+        message = f"/{action.name} does not support /whatif; nothing was done."
         raise CommandFailed(BAD_SYNTAX, message, "cannot-suppose")
     session.confirmed, session.force = invocation.has("yes"), invocation.has("force")
     session.waits = invocation.has("wait") and _may_wait(invocation)
@@ -230,10 +216,12 @@ def run_command(invocation: Invocation, session: Session) -> render.Screen:
         group, type_ = invocation.argument("group"), invocation.argument("type")
         if group or type_:
             commands.resource.selected(session, invocation.name, group, type_, invocation.argument("node"))
-    declared = invocation.spec.option(invocation.action.name)
-    run = (declared and declared.run) or invocation.spec.run
-    assert run is not None, invocation.action.name
+    run = action.run or invocation.spec.run or derived.call
     return running.run(session, lambda: run(session, invocation))
+
+
+def _has_dry_run(command: str) -> bool:
+    return declared_command(command).effect == "change"
 
 
 def _may_wait(invocation: Invocation) -> bool:

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, unique
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from clussvc.api.support.arguments import Assigned
 from cluster_cli import commands
+from cluster_cli.commands.declaration import Command, commands_of
+from cluster_cli.commands.kinds import Word
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
-
-if TYPE_CHECKING:
-    from cluster_cli.commands.kinds import Word
 
 
 @unique
@@ -68,12 +68,15 @@ class OptionSpec(NamedTuple):
     """For a modifier: maps an action to another option that must also be given with that action."""
     excludes: tuple[str, ...] = ()
     """Options with which it cannot be combined."""
+    command: str = ""
+    """For an action: the words of the declared command that it stands for."""
     run: Run | None = None
-    """For an action: calls its command."""
+    """For an action whose values differ from those of its command: makes the call. See :func:`.derived.call`."""
 
-    def runs(self, run: Run) -> OptionSpec:
-        """Return this action with the call of its command."""
-        return self._replace(run=run)
+    @property
+    def description(self) -> str:
+        """The help, which is that of its command by default."""
+        return self.help or declared_command(self.command).help.partition("\n")[0]
 
     def of(self, *actions: str, **rules: Any) -> OptionSpec:
         """Return this modifier for the given actions, with further fields set."""
@@ -183,28 +186,54 @@ class Invocation:
         creating = next((option for option in doing if option.name == "create"), None)
         return creating or (doing[0] if doing else Option(name=self.spec.default))
 
+    @property
+    def declared(self) -> OptionSpec:
+        """The grammar of the action."""
+        return self.spec.option(self.action.name) or OptionSpec(self.action.name)
+
 
 Run = Callable[[Session, Invocation], Screen]
 
 
-def modifier(name: str, argument_help: str, help_: str, *aliases: str) -> OptionSpec:
-    """Declare a modifier. ``argument_help`` also determines whether it takes an argument."""
-    argument = (
-        Argument.OPTIONAL if argument_help.startswith("[") else Argument.REQUIRED if argument_help else Argument.NONE
-    )
-    return OptionSpec(
-        name=name, argument=argument, modifier=True, argument_help=argument_help, help=help_, aliases=aliases
-    )
+def declared_command(words: str) -> Command:
+    """Return the command with these words."""
+    path = tuple(words.split())
+    return commands_of(path[0])[path]
 
 
-def action(name: str, argument_help: str, help_: str, *aliases: str, **rules: Any) -> OptionSpec:
-    """Declare an action. ``argument_help`` also determines whether it takes an argument."""
-    return modifier(name, argument_help, help_)._replace(modifier=False, aliases=aliases, **rules)
+_SYNTAX: Final = re.compile(r"(NAME )?/([^:\[ ]+)(.*)")
 
 
-def windows_only(names: str, argument_help: str, help_: str, *, is_action: bool = False) -> OptionSpec:
-    """Declare an option that is accepted and ignored. ``names`` has its name and abbreviations, separated by spaces."""
-    name, *aliases = names.split()
-    return modifier(name, argument_help, help_)._replace(
-        modifier=not is_action, aliases=tuple(aliases), windows_only=True, may_be_empty=True
-    )
+def action(syntax: str, command: str = "", **fields: Any) -> OptionSpec:
+    """Declare an action, such as ``NAME /moveto|move[:NODE]``.
+
+    ``NAME`` means that it needs the name of an object. Abbreviations follow the bars, and then comes the argument.
+    """
+    parts = _SYNTAX.fullmatch(syntax)
+    assert parts is not None, syntax
+    name, *aliases = parts[2].split("|")
+    fields |= {"needs_name": bool(parts[1]), "argument_help": parts[3], "command": command}
+    return OptionSpec(name, tuple(aliases), _argument_of(parts[3]), **fields)
+
+
+def _argument_of(shown: str) -> Argument:
+    if not shown:
+        return Argument.NONE
+    if shown.endswith(" [NAME=VALUE ...]"):
+        return Argument.FILLED
+    return {":": Argument.REQUIRED, "[": Argument.OPTIONAL, " ": Argument.PROPERTIES}[shown[0]]
+
+
+def query(syntax: str, command: str = "", **fields: Any) -> OptionSpec:
+    """Declare an action that changes nothing."""
+    return action(syntax, command, read_only=True, **fields)
+
+
+def modifier(syntax: str, help_: str) -> OptionSpec:
+    """Declare a modifier. :meth:`OptionSpec.of` names its actions."""
+    return action(syntax, modifier=True, help=help_)
+
+
+def windows_only(syntax: str, help_: str, *, is_action: bool = False) -> OptionSpec:
+    """Declare an option that is accepted and ignored."""
+    return action(syntax, modifier=not is_action, help=help_, windows_only=True, may_be_empty=True)

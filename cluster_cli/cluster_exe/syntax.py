@@ -354,8 +354,7 @@ def _check(spec: ObjectSpec, invocation: Invocation) -> None:
         listed = ", ".join(f"/{option.name}" for option in doing)
         raise SyntaxProblem(f"A command takes one action, but {listed} were given.", spec.name)
     action = invocation.action
-    action_spec = spec.option(action.name)
-    if action_spec is not None and action_spec.needs_name and invocation.name is None:
+    if invocation.declared.needs_name and invocation.name is None:
         raise SyntaxProblem(f"/{action.name} needs the name of a {spec.name}: cluster {spec.name} NAME ...", spec.name)
     if invocation.has("usedefault") and not any(option.names for option in invocation.options):
         raise SyntaxProblem("/usedefault needs the names of the properties: /prop:NAME1,NAME2 /usedefault.", spec.name)
@@ -459,5 +458,5 @@ def usage(spec: ObjectSpec | None, only: Sequence[str] = ()) -> str:
             continue
         short = f" (/{', /'.join(option.aliases)})" if option.aliases else ""
         lines.append(f"  /{option.name}{option.argument_help}{short}")
-        lines.append(f"        {option.help}")
+        lines.append(f"        {option.description}")
     return "\n".join(lines)

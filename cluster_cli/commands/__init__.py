@@ -119,8 +119,6 @@ def is_derived(word: str) -> bool:
 
 
 if TYPE_CHECKING:
-    from clussvc.resources.types.mirror import commands as mirror_commands
-    from clussvc.resources.types.shares import commands as file_server_commands
     from cluster_cli.commands import common as common
     from cluster_cli.commands import properties as properties
     from cluster_cli.commands import secret_values as secret_values
@@ -149,9 +147,6 @@ if TYPE_CHECKING:
     from cluster_cli.commands.services import resource as resource
     from cluster_cli.commands.services import restart as restart
     from cluster_cli.commands.services import types as types
-
-    mirror = mirror_commands
-    file_server = file_server_commands
 else:
     _PATHS = (
         *(subject.module for subject in SUBJECTS.values()),
@@ -165,7 +160,5 @@ else:
         """Import a module by its last name, so that the cluster.exe grammar can refer to ``commands.group``."""
         if name.startswith("__"):
             raise AttributeError(name)
-        if name.replace("_", "-") in _WITH_OWN_GRAMMAR:
-            return importlib.import_module(SUBJECTS[name.replace("_", "-")].module)
         path = next((path for path in _PATHS if path.endswith(f".{name}")), name)
         return importlib.import_module(f"{__name__}.{path}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WAIT
-from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier
+from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError
 
@@ -21,26 +21,14 @@ ADMIN_CERTIFICATE = ObjectSpec(
     default="create",
     help="Client certificates for remote administration.",
     options=(
-        action("create", "", "Issue a certificate and write it to a directory (the default).", run=_create),
-        action(
-            "list",
-            "",
-            "List the issued certificates.",
-            run=lambda session, line: commands.access.list_certificates(session, line.name),
-            read_only=True,
-        ),
-        action(
-            "revoke",
-            "[:KEY]",
-            "Revoke that certificate of this name, or all of them.",
-            needs_name=True,
-            run=lambda session, line: commands.access.revoke_certificate(session, line.subject, line.value),
-        ),
+        action("/create", help="Issue a certificate and write it to a directory (the default).", run=_create),
+        query("/list", "certificate list"),
+        action("NAME /revoke[:KEY]", "certificate revoke"),
         WAIT.of("create", help="First wait until the node is a member."),
         REASON,
-        modifier("role", ":ROLE", "read-only, operator or administrator; read-only by default.").of("create"),
+        modifier("/role:ROLE", "read-only, operator or administrator; read-only by default.").of("create"),
         modifier(
-            "folder", ":DIRECTORY", "The output directory; ~/.config/clussvc/CLUSTER by default, - for standard output."
+            "/folder:DIRECTORY", "The output directory; ~/.config/clussvc/CLUSTER by default, - for standard output."
         ).of("create", harmless=True),
         HELP,
     ),

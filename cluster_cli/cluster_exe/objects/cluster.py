@@ -13,7 +13,14 @@ from cluster_cli.cluster_exe.common_options import (
     secret_options,
     status,
 )
-from cluster_cli.cluster_exe.spec import Argument, Invocation, ObjectSpec, OptionSpec, action, modifier, windows_only
+from cluster_cli.cluster_exe.spec import (
+    Invocation,
+    ObjectSpec,
+    action,
+    modifier,
+    query,
+    windows_only,
+)
 from cluster_cli.commands import kinds
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
@@ -64,7 +71,7 @@ def _add_nodes(session: Session, line: Invocation) -> Screen:
     return commands.setup.add_over_ssh(session, hosts, line.argument("port"), line.argument("profile"))
 
 
-def _rotate_keys(session: Session, line: Invocation) -> Screen:
+def _change_password(session: Session, line: Invocation) -> Screen:
     if line.value:
         session.note("The password is not used: nodes authenticate each other with keys that they generate.")
     return commands.access.rotate_keys(session)
@@ -106,16 +113,16 @@ _LOG_SIZE = kinds.Amount("size", "KiB", 0)
 _NO_ACCOUNT = "The service has no account or password; nodes authenticate with certificates."
 
 _WINDOWS_OPTIONS = (
-    windows_only("user", "[:ACCOUNT]", _NO_ACCOUNT),
-    windows_only("password pass", "[:PASSWORD]", _NO_ACCOUNT),
-    windows_only("skipdc", "", "No domain controller is used."),
-    windows_only("quiet", "", "Redirect the output to /dev/null."),
-    windows_only("verbose verb", "", "The setup log records what was done."),
-    windows_only("unattended unattend", "", "The command never prompts without a terminal."),
-    windows_only("wizard wiz", "", "With /nodes the machines are validated and the settings are chosen automatically."),
-    windows_only("setfailureactions setfail", "[:NODE,...]", "See 'systemctl revert clussvc'.", is_action=True),
+    windows_only("/user[:ACCOUNT]", _NO_ACCOUNT),
+    windows_only("/password|pass[:PASSWORD]", _NO_ACCOUNT),
+    windows_only("/skipdc", "No domain controller is used."),
+    windows_only("/quiet", "Redirect the output to /dev/null."),
+    windows_only("/verbose|verb", "The setup log records what was done."),
+    windows_only("/unattended|unattend", "The command never prompts without a terminal."),
+    windows_only("/wizard|wiz", "With /nodes the machines are validated and the settings are chosen automatically."),
+    windows_only("/setfailureactions|setfail[:NODE,...]", "See 'systemctl revert clussvc'.", is_action=True),
     windows_only(
-        "regadminext unregadminext", ":FILE", "The console shows every type from its declaration.", is_action=True
+        "/regadminext|unregadminext:FILE", "The console shows every type from its declaration.", is_action=True
     ),
 )
 
@@ -126,247 +133,133 @@ CLUSTER = ObjectSpec(
     args_max=0,
     help="The cluster as a whole.",
     options=(
-        status("Show the cluster's name, quorum and membership (the default).").runs(_status),
-        action("health", "", "Show what is wrong now, with causes and next steps.", read_only=True, run=_health),
+        status("Show the cluster's name, quorum and membership (the default).", _status),
+        query("/health", help="Show what is wrong now, with causes and next steps.", run=_health),
         action(
+            "/create",
             "create",
-            "",
-            "Create the cluster NAME on this machine, with /ipaddress (cluster NAME /create ...).",
+            help="Create the cluster NAME on this machine, with /ipaddress (cluster NAME /create ...).",
             run=_create,
         ),
         modifier(
-            "ipaddress",
-            ":IP[,IP...]",
+            "/ipaddress|ipaddr:IP[,IP...]",
             "With /create and /join: the addresses at which other nodes reach this machine, one per network.",
-            "ipaddr",
         ).of("create", "join"),
-        modifier("node", ":NODE", "With /create and /join: the name of this node; the host name by default.").of(
+        modifier("/node:NODE", "With /create and /join: the name of this node; the host name by default.").of(
             "create", "join", "addnodes"
         ),
-        modifier("port", ":PORT", "With /create and /join: the port for traffic between nodes.").of(
+        modifier("/port:PORT", "With /create and /join: the port for traffic between nodes.").of(
             "create", "join", "addnodes", needs={"addnodes": "nodes"}
         ),
         modifier(
-            "profile",
-            ":PROFILE",
+            "/profile:PROFILE",
             "With /create: the timing profile (auto, fast, lan, vm, wan, cloud), or a lease such as 1500ms.",
         ).of("create", "addnodes", needs={"addnodes": "nodes"}),
-        action("join", ":TOKEN", "On a new machine: join the cluster that issued the token.", run=_join),
-        action("addnodes", "[:NODE,...]", "On a member: issue a join token for each new node.", "add", run=_add_nodes),
-        modifier("validfor", ":SECONDS", "With /addnodes: how long the tokens are valid; an hour by default.").of(
+        action("/join:TOKEN", "join", help="On a new machine: join the cluster that issued the token.", run=_join),
+        action("/addnodes|add[:NODE,...]", "node add", run=_add_nodes),
+        modifier("/validfor:SECONDS", "With /addnodes: how long the tokens are valid; an hour by default.").of(
             "addnodes", excludes=("nodes",), harmless_with=("addnodes",)
         ),
-        action(
-            "rename",
-            ":NEWNAME",
-            "Rename the cluster.",
-            "ren",
-            run=lambda session, line: commands.cluster.rename(session, line.value),
-        ),
-        action(
-            "version",
-            "",
-            "Show the version and the functional level.",
-            "ver",
-            read_only=True,
-            run=lambda session, line: commands.cluster.version(session),
-        ),
-        action(
-            "upgrade",
-            "",
-            "Raise the functional level once all nodes run this release; this cannot be undone.",
-            run=lambda session, line: commands.cluster.finish_upgrade(session),
-        ),
-        action(
-            "console",
-            "",
-            "Print a one-time sign-in link for this node's web console.",
-            run=lambda session, line: commands.access.console_link(session),
-        ),
-        action(
-            "sessions",
-            "",
-            "Show who is signed in to the web console, on all nodes.",
-            run=lambda session, line: commands.access.list_sessions(session),
-            read_only=True,
-        ),
-        action(
-            "endsession",
-            ":ID|NAME",
-            "End a console session, or all sessions and links of a user.",
-            run=lambda session, line: commands.access.end_session(session, line.value),
-        ),
-        action(
-            "list",
-            "[:DOMAIN]",
-            "List the clusters that this account can reach; the domain is ignored.",
+        action("/rename|ren:NEWNAME", "rename"),
+        query("/version|ver", "version"),
+        action("/upgrade", "upgrade finish"),
+        action("/console", "console"),
+        query("/sessions", "session list"),
+        action("/endsession:ID|NAME", "session end"),
+        query(
+            "/list[:DOMAIN]",
+            help="List the clusters that this account can reach; the domain is ignored.",
             run=lambda session, line: commands.cluster.reachable(session),
-            read_only=True,
             may_be_empty=True,
         ),
+        query("/update", "upgrade status"),
+        action("/rotatekeys", "certificate rotate-keys"),
         action(
-            "update",
-            "",
-            "Show the nodes' releases and the next step of a rolling upgrade.",
-            run=lambda session, line: commands.cluster.upgrade_status(session),
-            read_only=True,
-        ),
-        action(
-            "rotatekeys", "", "Rotate the certificate authority and all node keys, without downtime.", run=_rotate_keys
-        ),
-        action(
-            "changepassword",
-            "[:NEW[,OLD]]",
-            "Same as /rotatekeys: the service has keys, not a password.",
-            "changepass",
-            run=_rotate_keys,
+            "/changepassword|changepass[:NEW[,OLD]]",
+            help="Same as /rotatekeys: the service has keys, not a password.",
+            run=_change_password,
             may_be_empty=True,
         ),
-        action(
-            "backup",
-            ":FILE",
-            "Write the configuration with all secrets and keys to one file.",
-            run=lambda session, line: commands.configuration.backup(
-                session, line.value, line.argument("passphrasefile")
-            ),
-        ),
-        action(
-            "recover",
-            ":FILE",
-            "Disaster recovery: recreate the cluster from a backup on an empty machine.",
-            run=lambda session, line: commands.configuration.recover(
-                session, line.value, line.argument("passphrasefile")
-            ),
-        ),
+        action("/backup:FILE", "config backup"),
+        action("/recover:FILE", "config recover"),
         modifier(
-            "passphrasefile", ":FILE", "With /backup, /restore and /recover: the passphrase of an encrypted backup."
+            "/passphrasefile:FILE", "With /backup, /restore and /recover: the passphrase of an encrypted backup."
         ).of("backup", "restore", "recover"),
+        action("/rebalance", "rebalance"),
+        action("/shutdown", "stop", run=lambda session, line: commands.whole_cluster.shutdown(session)),
         action(
-            "rebalance",
-            "",
-            "Move running groups to better nodes; /whatif shows the moves and their reasons.",
-            run=lambda session, line: commands.maintenance.rebalance(session),
-        ),
-        action(
-            "shutdown",
-            "",
-            "Stop all groups cleanly, then the cluster service on all nodes.",
-            run=lambda session, line: commands.whole_cluster.shutdown(session),
-        ),
-        action(
-            "startup",
-            "",
-            "Start the cluster service on this node and, over ssh, on the others.",
+            "/startup",
+            "start",
             run=lambda session, line: commands.whole_cluster.startup(session, line.argument("nodes")),
         ),
         action(
-            "adopt",
-            "[:GROUP,...]",
-            "Bring offline groups online where their services run, without a restart.",
+            "/adopt[:GROUP,...]",
+            "config adopt",
             run=lambda session, line: commands.configuration.adopt(session, split_list(line.value)),
         ),
         WAIT.of("shutdown", "startup", "rebalance", "adopt", "apply", "restore", "undo"),
-        action(
-            "testnotification",
-            "",
-            "Send a test message by every configured mail, web hook and program setting.",
-            run=lambda session, line: commands.notification.send_test(session),
-        ),
-        action(
-            "outcome",
-            ":REQUEST",
-            "Show the outcome of a change whose answer was lost.",
-            run=lambda session, line: commands.cluster.outcome(session, line.value),
-            read_only=True,
-        ),
+        action("/testnotification", "notification test"),
+        query("/outcome:REQUEST", "outcome"),
         NODES._replace(help="The machines; they must be reachable as root over ssh.").of(
             "create", "addnodes", "startup"
         ),
-        modifier("minimum", "", "With /create: do not search for a quorum disk.", "min").of(
+        modifier("/minimum|min", "With /create: do not search for a quorum disk.").of(
             "create", harmless=True, excludes=("nodes", "quorumresource")
         ),
         action(
-            "quorumresource",
-            "[:QUORUM]",
-            "Show the quorum, or set it: majority, local, disk, or the path of a quorum disk.",
-            "quorum",
+            "/quorumresource|quorum[:QUORUM]",
+            help="Show the quorum, or set it: majority, local, disk, or the path of a quorum disk.",
             run=_quorum,
         ),
         modifier(
-            "path", ":PLACE", "With /quorum: the quorum disk: a device, a file on a share, or iscsi://HOST/TARGET/LUN."
+            "/path:PLACE", "With /quorum: the quorum disk: a device, a file on a share, or iscsi://HOST/TARGET/LUN."
         ).of("quorumresource"),
-        modifier("maxlogsize", ":KB", "With /quorum: the maximum size of the log on a quorum disk.").of(
+        modifier("/maxlogsize:KB", "With /quorum: the maximum size of the log on a quorum disk.").of(
             "quorumresource", "create"
         ),
         modifier(
-            "renewlog", "", "With /quorum: start a new Raft log, so that a node that has lost its log can rejoin."
+            "/renewlog", "With /quorum: start a new Raft log, so that a node that has lost its log can rejoin."
         ).of("quorumresource"),
-        OptionSpec(
-            name="hold",
-            argument=Argument.OPTIONAL,
-            modifier=True,
-            argument_help=HOLD.argument_help,
-            help=f"{HOLD.help} With /quorum: the disk lease in ms, or auto.",
-        ).of("hold", "quorumresource"),
+        modifier(f"/hold{HOLD.argument_help}", f"{HOLD.help} With /quorum: the disk lease in ms, or auto.").of(
+            "hold", "quorumresource"
+        ),
         modifier(
-            "witness",
-            ":PATH",
+            "/witness:PATH",
             "With /quorum: what breaks ties: a witness://, s3:// or azure:// URL, a shared directory, or 'none'.",
         ).of("quorumresource"),
         modifier(
-            "credential",
-            ":SECRET",
+            "/credential:SECRET",
             "With /quorum: set the witness's credential. /secretfile:credential=FILE reads it from a file.",
         ).of("quorumresource"),
         modifier(
-            "force",
-            "",
-            "With /quorum: overwrite data on the disk. With /witness: accept one that may fail with a node.",
+            "/force", "With /quorum: overwrite data on the disk. With /witness: accept one that may fail with a node."
         ).of("quorumresource", "create", harmless=True),
+        query("/listnetpriority|listnetpri", "network priorities"),
         action(
-            "listnetpriority",
-            "",
-            "Show the internal networks in order of priority.",
-            "listnetpri",
-            read_only=True,
-            run=lambda session, line: commands.network.priorities(session),
-        ),
-        action(
-            "setnetpriority",
-            ":NETWORK[,NETWORK...]",
-            "Set the priority order of the internal networks; list all of them.",
-            "setnetpri",
+            "/setnetpriority|setnetpri:NETWORK[,NETWORK...]",
+            "network set-priority",
             run=lambda session, line: commands.network.set_priority(session, split_list(line.value)),
         ),
-        action(
-            "export", "[:FILE]", "Write the whole configuration, without secrets, as YAML.", read_only=True, run=_export
-        ),
-        modifier("nodefaults", "", "With /export: omit the values that equal their defaults.").of("export"),
-        modifier("schema", "", "With /export: write the JSON Schema of such a file, for editors.").of(
+        query("/export[:FILE]", "config export", run=_export),
+        modifier("/nodefaults", "With /export: omit the values that equal their defaults.").of("export"),
+        modifier("/schema", "With /export: write the JSON Schema of such a file, for editors.").of(
             "export", excludes=("nodefaults",)
         ),
+        action("/apply:FILE", "config apply"),
         action(
-            "apply",
-            ":FILE",
-            "Show the difference from an exported file, and apply it.",
-            run=lambda session, line: commands.configuration.apply(session, line.value, line.has("prune")),
-        ),
-        action(
-            "restore",
-            ":CURSOR",
-            "Restore the configuration of an event, a time (see events /since), or a backup file.",
+            "/restore:CURSOR",
+            help="Restore the configuration of an event, a time (see events /since), or a backup file.",
             run=_restore,
         ),
         action(
-            "undo",
-            ":EVENT",
-            "Undo one change (see explain /changes; or last), and keep all later changes.",
-            run=lambda session, line: commands.configuration.undo(session, line.value),
+            "/undo:EVENT",
+            "config undo",
+            help="Undo one change (see explain /changes; or last), and keep all later ones.",
         ),
-        modifier("prune", "", "With /apply: delete objects that are not in the file.").of(
+        modifier("/prune", "With /apply: delete objects that are not in the file.").of(
             "apply", "restore", harmless=True
         ),
-        modifier("yes", "", "Do not ask for confirmation.").of(
+        modifier("/yes", "Do not ask for confirmation.").of(
             "apply", "restore", "undo", "shutdown", "rebalance", "upgrade", harmless=True
         ),
         *secret_options("quorumresource"),

@@ -2,85 +2,43 @@
 
 from __future__ import annotations
 
-from cluster_cli import commands
+from cluster_cli.cluster_exe import derived
 from cluster_cli.cluster_exe.common_options import HELP, REASON, WHAT_IF, status
-from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier
+from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
 
-def _by_declaration(session: Session, line: Invocation) -> Screen:
-    """Run a command whose options have the same names in both syntaxes."""
-    from cluster_cli.cluster_exe import derived
-
-    return derived.call(("file-server", line.action.name), session, line)
+def _status(session: Session, line: Invocation) -> Screen:
+    return derived.call(session, line, "file-server status" if line.name else "file-server list")
 
 
 FILE_SERVER = ObjectSpec(
     name="fileserver",
     help="File Servers in Active Directory. NAME is the File Server resource, or its group.",
     options=(
-        status("List the servers and their domains (the default). With NAME: test its membership.").runs(
-            lambda session, line: (
-                commands.file_server.status(session, line.name) if line.name else commands.file_server.list_(session)
-            )
-        ),
-        action(
-            "join",
-            "",
-            "Join the server to a domain, and restart it if it runs.",
-            needs_name=True,
-            run=_by_declaration,
-        ),
-        action(
-            "leave",
-            "",
-            "Remove the server from its domain, and restart it if it runs.",
-            needs_name=True,
-            run=_by_declaration,
-        ),
-        action(
-            "changepassword",
-            "",
-            "Change the machine password now.",
-            needs_name=True,
-            run=lambda session, line: commands.file_server.change_password(session, line.subject),
-        ),
-        action(
-            "id",
-            ":ACCOUNT",
-            "Show the Unix ID of a domain user or group.",
-            needs_name=True,
-            run=lambda session, line: commands.file_server.id_(session, line.subject, line.value),
-            read_only=True,
-        ),
-        action(
-            "chown",
-            ":ACCOUNT",
-            "Give the directory of /directory to a domain user or group.",
-            needs_name=True,
-            run=lambda session, line: commands.file_server.chown(
-                session, line.subject, line.value, line.required("directory"), line.argument("mode"), line.has("create")
-            ),
-        ),
-        modifier("domain", ":DOMAIN", "With /join: the DNS name of the domain.").of("join"),
-        modifier("user", ":USER", "A domain account that may add and delete computers.").of("join", "leave"),
-        modifier("passwordfile", ":FILE", "Its password. The default is a prompt, or standard input.").of(
-            "join", "leave"
-        ),
-        modifier("name", ":NAME", "With /join: the computer name. The default is the network name.").of("join"),
-        modifier("ou", ":UNIT", "With /join: the organizational unit of a new account.").of("join"),
-        modifier("controller", ":HOST[,...]", "With /join: the domain controllers to use.").of("join"),
-        modifier("idmapping", ":KIND", "With /join: rid (the default), ad, autorid or tdb.").of("join"),
-        modifier("idrange", ":FIRST-LAST", "With /join: the Unix IDs of the domain's accounts.").of("join"),
-        modifier("otheridrange", ":FIRST-LAST", "With /join: the Unix IDs of all other accounts.").of("join"),
-        modifier("reuseaccount", "", "With /join: take over an existing computer account.").of("join"),
-        modifier("remapids", "", "With /join: accept that accounts get other Unix IDs than before.").of("join"),
-        modifier("nodns", "", "With /join: do not set up the Network Name.").of("join"),
-        modifier("keepaccount", "", "With /leave: do not contact the domain.").of("leave", excludes=("user",)),
-        modifier("directory", ":PATH", "With /chown: a directory on the server's disk.").of("chown"),
-        modifier("mode", ":MODE", "With /chown: its new permissions in octal, such as 2770.").of("chown"),
-        modifier("create", "", "With /chown: create the directory if it is missing.").of("chown"),
+        status("List the servers and their domains (the default). With NAME: test its membership.", _status),
+        action("NAME /join", "file-server join"),
+        action("NAME /leave", "file-server leave"),
+        action("NAME /changepassword", "file-server change-password"),
+        query("NAME /id:ACCOUNT", "file-server id"),
+        action("NAME /chown:ACCOUNT", "file-server chown"),
+        modifier("/domain:DOMAIN", "With /join: the DNS name of the domain.").of("join"),
+        modifier("/user:USER", "A domain account that may add and delete computers.").of("join", "leave"),
+        modifier("/passwordfile:FILE", "Its password. The default is a prompt, or standard input.").of("join", "leave"),
+        modifier("/name:NAME", "With /join: the computer name. The default is the network name.").of("join"),
+        modifier("/ou:UNIT", "With /join: the organizational unit of a new account.").of("join"),
+        modifier("/controller:HOST[,...]", "With /join: the domain controllers to use.").of("join"),
+        modifier("/idmapping:KIND", "With /join: rid (the default), ad, autorid or tdb.").of("join"),
+        modifier("/idrange:FIRST-LAST", "With /join: the Unix IDs of the domain's accounts.").of("join"),
+        modifier("/otheridrange:FIRST-LAST", "With /join: the Unix IDs of all other accounts.").of("join"),
+        modifier("/reuseaccount", "With /join: take over an existing computer account.").of("join"),
+        modifier("/remapids", "With /join: accept that accounts get other Unix IDs than before.").of("join"),
+        modifier("/nodns", "With /join: do not set up the Network Name.").of("join"),
+        modifier("/keepaccount", "With /leave: do not contact the domain.").of("leave", excludes=("user",)),
+        modifier("/directory:PATH", "With /chown: a directory on the server's disk.").of("chown"),
+        modifier("/mode:MODE", "With /chown: its new permissions in octal, such as 2770.").of("chown"),
+        modifier("/create", "With /chown: create the directory if it is missing.").of("chown"),
         REASON,
         WHAT_IF,
         HELP,

@@ -18,15 +18,13 @@ IMPORT = ObjectSpec(
         session, line.args, {name: line.argument(name) for name in _VALUES}, confirmed=line.has("yes")
     ),
     options=(
-        modifier("list", "", "Show what would be created and what is not translated (the default).").of("list"),
-        modifier("yes", "", "Create the groups offline, and fence devices disabled.").of("list"),
-        modifier("node", ":NODE", "For a keepalived.conf: the node of each file, separated by commas.").of("list"),
-        modifier("group", ":GROUP", "For smb.conf and exports: the new or existing group; by default FILES.").of(
-            "list"
-        ),
-        modifier("address", ":ADDRESS/PREFIX", "For smb.conf and exports: the address of a new group.").of("list"),
-        modifier("disk", ":DEVICE", "For smb.conf and exports: the shared disk of a new group.").of("list"),
-        modifier("mount", ":DIRECTORY", "Where that disk is mounted; by default /srv/GROUP.").of("list"),
+        modifier("/list", "Show what would be created and what is not translated (the default).").of("list"),
+        modifier("/yes", "Create the groups offline, and fence devices disabled.").of("list"),
+        modifier("/node:NODE", "For a keepalived.conf: the node of each file, separated by commas.").of("list"),
+        modifier("/group:GROUP", "For smb.conf and exports: the new or existing group; by default FILES.").of("list"),
+        modifier("/address:ADDRESS/PREFIX", "For smb.conf and exports: the address of a new group.").of("list"),
+        modifier("/disk:DEVICE", "For smb.conf and exports: the shared disk of a new group.").of("list"),
+        modifier("/mount:DIRECTORY", "Where that disk is mounted; by default /srv/GROUP.").of("list"),
         REASON.of("list", harmless=True),
         WHAT_IF.of("list", harmless=True),
         HELP,

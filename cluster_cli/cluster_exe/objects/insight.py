@@ -44,7 +44,7 @@ SIMULATE = ObjectSpec(
     args_max=4,
     default="simulate",
     help="Show what the cluster would do after an event; nothing is changed.",
-    options=(modifier("simulate", "", "(The default.)").of("simulate"), HELP),
+    options=(modifier("/simulate", "(The default.)").of("simulate"), HELP),
 )
 
 EXPLAIN = ObjectSpec(
@@ -55,17 +55,17 @@ EXPLAIN = ObjectSpec(
     default="explain",
     help="Explain an object's current or past state; without a name, the cluster's health.",
     options=(
-        modifier("explain", "", "(The default.)").of("explain"),
-        modifier("at", ":TIME", "Explain its state at that time: 03:12, or as with events /since.").of("explain"),
-        modifier("last", "", "Explain its last outage: cause, timeline, downtime and preceding changes.").of("explain"),
-        modifier("node", ":NODE", "Explain why it is not on that node.").of("explain"),
-        modifier("changes", "", "Show who changed its properties.").of("explain"),
-        modifier("refusals", "", "Show the changes that were refused within 24 hours, and why.").of("explain"),
+        modifier("/explain", "(The default.)").of("explain"),
+        modifier("/at:TIME", "Explain its state at that time: 03:12, or as with events /since.").of("explain"),
+        modifier("/last", "Explain its last outage: cause, timeline, downtime and preceding changes.").of("explain"),
+        modifier("/node:NODE", "Explain why it is not on that node.").of("explain"),
+        modifier("/changes", "Show who changed its properties.").of("explain"),
+        modifier("/refusals", "Show the changes that were refused within 24 hours, and why.").of("explain"),
         HELP,
     ),
 )
 
-_REPORT = modifier("report", ":FILE", "Also write an HTML report with diagrams of dependencies, networks and disks.")
+_REPORT = modifier("/report:FILE", "Also write an HTML report with diagrams of dependencies, networks and disks.")
 
 VALIDATE = ObjectSpec(
     name="validate",
@@ -78,7 +78,7 @@ VALIDATE = ObjectSpec(
     help="Check for faults and weaknesses, without disruption; for groups, check every possible owner.",
     options=(
         NODES.of("validate"),
-        modifier("port", ":PORT", "With /nodes: the port that the nodes will use.").of(
+        modifier("/port:PORT", "With /nodes: the port that the nodes will use.").of(
             "validate", needs={"validate": "nodes"}, harmless=True
         ),
         _REPORT.of("validate"),
@@ -96,9 +96,9 @@ VALIDATE_TIMING = ObjectSpec(
     default="measure",
     help="Measure heartbeat latency and jitter, and recommend a timing profile.",
     options=(
-        modifier("measure", "", "(The default.)").of("measure"),
+        modifier("/measure", "(The default.)").of("measure"),
         modifier(
-            "seconds", ":SECONDS", "Measure for this long; 10 by default. A longer run under load is more reliable."
+            "/seconds:SECONDS", "Measure for this long; 10 by default. A longer run under load is more reliable."
         ).of("measure"),
         HELP,
     ),
@@ -114,7 +114,7 @@ DIAGNOSE = ObjectSpec(
     default="diagnose",
     help="Search the event history and all service logs for known failure patterns.",
     options=(
-        modifier("since", ":TIME", "Search from this time on; the last week by default.").of("diagnose"),
+        modifier("/since:TIME", "Search from this time on; the last week by default.").of("diagnose"),
         _REPORT.of("diagnose"),
         HELP,
     ),
@@ -128,11 +128,11 @@ STRESS = ObjectSpec(
     default="stress",
     help="Failover test: repeatedly fail, restart and move groups, and report the recovery times.",
     options=(
-        modifier("minutes", ":MINUTES", "Run for this long, then finish the round; 1 by default.").of(
+        modifier("/minutes:MINUTES", "Run for this long, then finish the round; 1 by default.").of(
             "stress", excludes=("seconds",)
         ),
-        modifier("seconds", ":SECONDS", "Like /minutes, in seconds.").of("stress"),
-        modifier("yes", "", "Accept that clients will be interrupted.").of("stress"),
+        modifier("/seconds:SECONDS", "Like /minutes, in seconds.").of("stress"),
+        modifier("/yes", "Accept that clients will be interrupted.").of("stress"),
         REASON,
         HELP,
     ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster_cli import commands
 from cluster_cli.cluster_exe.common_options import HELP, REASON
-from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier
+from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, modifier, query
 from cluster_cli.commands import kinds
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
@@ -47,27 +47,22 @@ LOG = ObjectSpec(
     default="list",
     help="The service logs of all nodes, merged by time.",
     options=(
-        action("list", "", "Show the last ten minutes (the default).", read_only=True),
-        action("generate", "", "Write one file per node, and a merged one.", "gen", "g", read_only=True),
-        action(
-            "support",
-            "[:FILE]",
-            "Write a support bundle with logs, events, configuration and findings, without secrets.",
-            read_only=True,
-        ),
-        modifier("copy", "[:DIRECTORY]", "With /gen: the output directory; the current one by default.").of(
+        query("/list", help="Show the last ten minutes (the default)."),
+        query("/generate|gen|g", "log export"),
+        query("/support[:FILE]", "log bundle"),
+        modifier("/copy[:DIRECTORY]", "With /gen: the output directory; the current one by default.").of(
             "generate", harmless=True
         ),
-        modifier("span", ":MINUTES", "Only this many minutes back.").of("list", "generate", "support", harmless=True),
-        modifier("node", ":NODE", "Only this node's log.").of("list", "generate", "support"),
-        modifier("localtime", "", "Use this machine's time zone instead of UTC.").of(
+        modifier("/span:MINUTES", "Only this many minutes back.").of("list", "generate", "support", harmless=True),
+        modifier("/node:NODE", "Only this node's log.").of("list", "generate", "support"),
+        modifier("/localtime", "Use this machine's time zone instead of UTC.").of(
             "list", "generate", "support", harmless=True
         ),
         modifier(
-            "level", ":0..5", "Set the log level of all nodes: errors (1), warnings (2), normal (3) or everything."
+            "/level:0..5", "Set the log level of all nodes: errors (1), warnings (2), normal (3) or everything."
         ).of("level", "size", "trace"),
-        modifier("size", ":MB", "Set the size of each of a node's two log files.").of("level", "size", "trace"),
-        modifier("trace", ":PART[,PART...]", "Trace these components of the service on all nodes, or 'off'.").of(
+        modifier("/size:MB", "Set the size of each of a node's two log files.").of("level", "size", "trace"),
+        modifier("/trace:PART[,PART...]", "Trace these components of the service on all nodes, or 'off'.").of(
             "level", "size", "trace"
         ),
         REASON,
@@ -83,7 +78,7 @@ MONITOR = ObjectSpec(
     default="monitor",
     help="A live view of group owners and events in the terminal.",
     options=(
-        modifier("once", "", "Print the view once, as without a terminal.").of("monitor"),
+        modifier("/once", "Print the view once, as without a terminal.").of("monitor"),
         HELP,
     ),
 )
@@ -96,25 +91,23 @@ EVENTS = ObjectSpec(
     default="list",
     help="The event history (audit trail).",
     options=(
-        modifier("list", "", "Show the newest events (the default).").of("list"),
-        modifier("availability", "", "Show each group's uptime and downtime; by default in the last 30 days.").of(
+        modifier("/list", "Show the newest events (the default).").of("list"),
+        modifier("/availability", "Show each group's uptime and downtime; by default in the last 30 days.").of(
             "list", excludes=("after", "limit", "by", "kind", "follow")
         ),
-        modifier("after", ":CURSOR", "Only events after this cursor.").of("list"),
-        modifier("limit", ":COUNT", "The maximum number of events; 50 by default.").of("list"),
+        modifier("/after:CURSOR", "Only events after this cursor.").of("list"),
+        modifier("/limit:COUNT", "The maximum number of events; 50 by default.").of("list"),
         modifier(
-            "since", ":TIME", "Only events since this time: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago."
+            "/since:TIME", "Only events since this time: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago."
         ).of("list"),
-        modifier("until", ":TIME", "Only events up to this time.").of("list"),
-        modifier("object", ":NAME", "Only events about this object; for a group, also those of its resources.").of(
+        modifier("/until:TIME", "Only events up to this time.").of("list"),
+        modifier("/object:NAME", "Only events about this object; for a group, also those of its resources.").of("list"),
+        modifier("/by:PERSON", "Only changes made by this administrator.").of("list"),
+        modifier("/kind:KIND", "Only events of this kind (group) or name (group.moved); --output json shows both.").of(
             "list"
         ),
-        modifier("by", ":PERSON", "Only changes made by this administrator.").of("list"),
-        modifier(
-            "kind", ":KIND", "Only events of this kind (group) or name (group.moved); --output json shows both."
-        ).of("list"),
-        modifier("csv", "", "Print CSV for a spreadsheet.").of("list", excludes=("follow",), harmless=True),
-        modifier("follow", "", "Keep printing new events until interrupted.").of("list"),
+        modifier("/csv", "Print CSV for a spreadsheet.").of("list", excludes=("follow",), harmless=True),
+        modifier("/follow", "Keep printing new events until interrupted.").of("list"),
         HELP,
     ),
 )

@@ -11,7 +11,7 @@ from cluster_cli.cluster_exe.common_options import (
     secret_options,
     status,
 )
-from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier
+from cluster_cli.cluster_exe.spec import Invocation, ObjectSpec, action, modifier, query
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
@@ -24,111 +24,42 @@ def _pause(session: Session, line: Invocation) -> Screen:
     return (commands.node.drain if line.has("drain") else commands.node.pause)(session, line.name)
 
 
+def _interfaces(session: Session, line: Invocation) -> Screen:
+    return commands.network.interfaces(session, commands.node.name_or_local(session, line.name))
+
+
 NODE = ObjectSpec(
     name="node",
     help="The nodes.",
     options=(
-        status("Show the state of the node or of all nodes (the default).").runs(_status),
-        action("pause", "", "Pause the node: it keeps its groups and accepts no others.", run=_pause),
-        modifier("drain", "", "With /pause: move its groups to other nodes.").of(
+        status("Show the state of the node or of all nodes (the default).", _status),
+        action("/pause", "node pause", run=_pause),
+        modifier("/drain", "With /pause: move its groups to other nodes.").of(
             "drain", "pause", harmless_with=("stop", "resume")
         ),
-        action(
-            "resume",
-            "",
-            "Resume a paused node; groups that /drain moved away return.",
-            run=lambda session, line: commands.node.resume(session, line.name),
-        ),
+        action("/resume", "node resume"),
         HOLD,
+        action("/start", "node start"),
+        action("/stop", "node stop"),
+        action("/evict", "node evict"),
         action(
-            "start",
-            "",
-            "Start the cluster service on this machine.",
-            run=lambda session, line: commands.node.start(session, line.name),
+            "/forcecleanup|force",
+            "node force-cleanup",
+            help="On that machine, with its service stopped: remove all node state, without consulting the cluster.",
         ),
+        action("/restart", "node restart"),
         action(
-            "stop",
-            "",
-            "Move the node's groups away and stop its cluster service.",
-            run=lambda session, line: commands.node.stop(session, line.name),
+            "NAME /confirmdown",
+            "node confirm-down",
+            help="Confirm that the machine is powered off, so that its groups fail over at once.",
         ),
-        action(
-            "evict",
-            "",
-            "Remove the stopped node from the cluster.",
-            run=lambda session, line: commands.node.evict(session, line.name),
-        ),
-        action(
-            "forcecleanup",
-            "",
-            "On that machine, with its service stopped: remove all node state, without consulting the cluster.",
-            "force",
-            run=lambda session, line: commands.node.force_cleanup(session, line.name),
-        ),
-        action(
-            "restart",
-            "",
-            "Restart the cluster service in place while its resources keep running, if that is safe.",
-            run=lambda session, line: commands.node.restart(session, line.name),
-        ),
-        action(
-            "confirmdown",
-            "",
-            "Confirm that the machine is powered off, so that its groups fail over at once.",
-            needs_name=True,
-            run=lambda session, line: commands.node.confirm_down(session, line.subject),
-        ),
-        action(
-            "fence",
-            "",
-            "Power the machine off now with its fence devices (STONITH).",
-            needs_name=True,
-            run=lambda session, line: commands.node.fence(session, line.subject),
-        ),
-        action(
-            "clearquarantine",
-            "",
-            "End the quarantine of a node that was lost too often.",
-            needs_name=True,
-            run=lambda session, line: commands.node.clear_quarantine(session, line.subject),
-        ),
-        action(
-            "listinterfaces",
-            "",
-            "Show the node's network interfaces.",
-            "listint",
-            "listinterface",
-            read_only=True,
-            run=lambda session, line: commands.network.interfaces(
-                session, commands.node.name_or_local(session, line.name)
-            ),
-        ),
-        action(
-            "attributes",
-            "",
-            "Show the attributes of the node or of all nodes.",
-            read_only=True,
-            run=lambda session, line: commands.node.attributes(session, line.name),
-        ),
-        action(
-            "setattribute",
-            ":NAME=VALUE",
-            "Set a node attribute.",
-            needs_name=True,
-            run=lambda session, line: commands.node.set_attribute(
-                session, line.subject, line.value, line.has("transient")
-            ),
-        ),
-        action(
-            "deleteattribute",
-            ":NAME",
-            "Delete a node attribute.",
-            needs_name=True,
-            run=lambda session, line: commands.node.delete_attribute(
-                session, line.subject, line.value, line.has("transient")
-            ),
-        ),
-        modifier("transient", "", "The attribute lasts only until the node goes down.").of(
+        action("NAME /fence", "node fence", help="Power the machine off now with its fence devices (STONITH)."),
+        action("NAME /clearquarantine", "node clear-quarantine"),
+        query("/listinterfaces|listint|listinterface", help="Show the node's network interfaces.", run=_interfaces),
+        query("/attributes", "node attributes"),
+        action("NAME /setattribute:NAME=VALUE", "node set-attribute"),
+        action("NAME /deleteattribute:NAME", "node delete-attribute"),
+        modifier("/transient", "The attribute lasts only until the node goes down.").of(
             "setattribute", "deleteattribute"
         ),
         WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup"),

@@ -3,7 +3,15 @@
 from __future__ import annotations
 
 from cluster_cli import commands
-from cluster_cli.cluster_exe.common_options import COMMON, LISTINGS, LOGS, ON_NODE, RENAME, WAIT, secret_options, status
+from cluster_cli.cluster_exe.common_options import (
+    COMMON,
+    LISTINGS,
+    LOG_MODIFIERS,
+    ON_NODE,
+    WAIT,
+    secret_options,
+    status,
+)
 from cluster_cli.cluster_exe.properties import values_of
 from cluster_cli.cluster_exe.spec import (
     ANY_ACTION,
@@ -12,6 +20,7 @@ from cluster_cli.cluster_exe.spec import (
     OptionSpec,
     action,
     modifier,
+    query,
     windows_only,
 )
 from cluster_cli.inputs.lists import split_list
@@ -48,9 +57,8 @@ def _checkpoints(what: str, suffix: str, kind: str) -> tuple[OptionSpec, ...]:
     """Return the options that add, remove and list one kind of checkpoint."""
 
     def option(verb: str, shown: str, help_: str) -> OptionSpec:
-        aliases = tuple(f"{verb}{kind}{short}" for short in ("chk", "check", "chkpoints"))
-        name = f"{verb}{kind}checkpoints"
-        return action(name, shown, help_, *aliases, needs_name=True, read_only=not verb, run=_change_checkpoints)
+        names = "|".join(f"{verb}{kind}{end}" for end in ("checkpoints", "chk", "check", "chkpoints"))
+        return action(f"NAME /{names}{shown}", help=help_, read_only=not verb, run=_change_checkpoints)
 
     return (
         option(
@@ -78,14 +86,15 @@ def _change_file(session: Session, line: Invocation) -> Screen:
     return commands.resource.add_file(session, line.subject, path, file, owner, mode, is_secret)
 
 
-_FILES = tuple(
-    action(name, shown, help_, needs_name=True, run=_change_file)
-    for name, shown, help_ in (
-        ("addfile", ":PATH,FILE[,OWNER[,MODE]]", "Add the local FILE as the configuration file PATH."),
-        ("addsecretfile", ":PATH,FILE[,OWNER[,MODE]]", "The same for a secret file."),
-        ("removefile", ":PATH", "Remove a configuration file."),
-        ("removesecretfile", ":PATH", "Remove a secret configuration file."),
-    )
+_FILES = (
+    action(
+        "NAME /addfile:PATH,FILE[,OWNER[,MODE]]",
+        help="Add the local FILE as the configuration file PATH.",
+        run=_change_file,
+    ),
+    action("NAME /addsecretfile:PATH,FILE[,OWNER[,MODE]]", help="The same for a secret file.", run=_change_file),
+    action("NAME /removefile:PATH", help="Remove a configuration file.", run=_change_file),
+    action("NAME /removesecretfile:PATH", help="Remove a secret configuration file.", run=_change_file),
 )
 
 _ON_WHOLE_RESOURCE = (
@@ -99,7 +108,7 @@ RESOURCE = ObjectSpec(
     aliases=("res",),
     help="The resources.",
     options=(
-        status("Show the state of the resource or of all resources (the default).").runs(_status),
+        status("Show the state of the resource or of all resources (the default).", _status),
         ON_NODE.of(
             "status",
             "online",
@@ -111,83 +120,31 @@ RESOURCE = ObjectSpec(
             confirms=_ON_WHOLE_RESOURCE,
             harmless_with=("registerdns",),
         ),
-        action("create", "", "Create a resource, with /group and /type.", needs_name=True, run=_create),
-        modifier(
-            "group", ":GROUP", "With /create: the group it belongs to. Otherwise: only resources of this group."
-        ).of(*ANY_ACTION),
-        modifier("type", ":TYPE", "With /create: its type. Otherwise: only resources of this type.").of(*ANY_ACTION),
-        modifier("separate", "", "With /create: run it in a separate resource monitor.").of("create", harmless=True),
-        action(
-            "delete",
-            "",
-            "Delete the resource.",
-            "del",
-            needs_name=True,
-            run=lambda session, line: commands.resource.delete(session, line.subject),
+        action("NAME /create", help="Create a resource, with /group and /type.", run=_create),
+        modifier("/group:GROUP", "With /create: the group it belongs to. Otherwise: only resources of this group.").of(
+            *ANY_ACTION
         ),
-        RENAME.runs(lambda session, line: commands.resource.rename(session, line.subject, line.value)),
+        modifier("/type:TYPE", "With /create: its type. Otherwise: only resources of this type.").of(*ANY_ACTION),
+        modifier("/separate", "With /create: run it in a separate resource monitor.").of("create", harmless=True),
+        action("NAME /delete|del", "resource delete", help="Delete the resource."),
+        action("NAME /rename|ren:NEWNAME", "resource rename"),
         action(
-            "moveto",
-            ":GROUP",
-            "Move it to another group, with all resources tied to it by dependencies.",
-            "move",
-            needs_name=True,
-            run=lambda session, line: commands.resource.move(session, line.subject, line.value),
+            "NAME /moveto|move:GROUP",
+            "resource move",
+            help="Move it to another group, with all resources tied to it by dependencies.",
         ),
+        action("NAME /online|on", "resource start"),
+        action("NAME /offline|off", "resource stop"),
+        action("NAME /restart", "resource restart"),
+        action("NAME /reload", "resource reload"),
+        action("NAME /fail", "resource fail"),
         action(
-            "online",
-            "",
-            "Bring it online, after its dependencies.",
-            "on",
-            needs_name=True,
-            run=lambda session, line: commands.resource.start(session, line.subject, line.argument("node")),
-        ),
-        action(
-            "offline",
-            "",
-            "Take it offline, after its dependents.",
-            "off",
-            needs_name=True,
-            run=lambda session, line: commands.resource.stop(session, line.subject, line.argument("node")),
-        ),
-        action(
-            "restart",
-            "",
-            "Stop it and its dependents, and start them again.",
-            needs_name=True,
-            run=lambda session, line: commands.resource.restart(session, line.subject, line.argument("node")),
-        ),
-        action(
-            "reload",
-            "",
-            "Write its configuration files and send its ReloadSignal.",
-            needs_name=True,
-            run=lambda session, line: commands.resource.reload(session, line.subject),
-        ),
-        action(
-            "fail",
-            "",
-            "Mark it as failed, to test its restart policy.",
-            needs_name=True,
-            run=lambda session, line: commands.resource.fail(session, line.subject, line.argument("node")),
-        ),
-        action(
-            "maintenance",
-            "[:on|off]",
-            "Maintenance mode: ignore its failures.",
-            "maint",
-            "maintenancemode",
-            needs_name=True,
+            "NAME /maintenance|maint|maintenancemode[:on|off]",
+            help="Maintenance mode: ignore its failures.",
             run=_maintenance,
         ),
-        action(
-            "forceleader",
-            ":NODE",
-            "Promote the replica on that node when none is in sync; commits may be lost.",
-            needs_name=True,
-            run=lambda session, line: commands.resource.promote(session, line.subject, line.value),
-        ),
-        modifier("yes", "", "Do not ask for confirmation. With /forceleader: accept the loss of data.").of(
+        action("NAME /forceleader:NODE", "resource promote"),
+        modifier("/yes", "Do not ask for confirmation. With /forceleader: accept the loss of data.").of(
             "forceleader",
             "delete",
             "offline",
@@ -198,91 +155,40 @@ RESOURCE = ObjectSpec(
             "setdependency",
             harmless=True,
         ),
-        action(
-            "listdependencies",
-            "",
-            "Show its direct dependencies.",
-            "listdep",
-            needs_name=True,
-            read_only=True,
+        query(
+            "NAME /listdependencies|listdep",
+            help="Show its direct dependencies.",
             run=lambda session, line: commands.resource.dependencies(session, line.subject),
         ),
-        action(
-            "listdependents",
-            "",
-            "Show the resources that depend directly on it.",
-            needs_name=True,
-            read_only=True,
-            run=lambda session, line: commands.resource.dependents(session, line.subject),
-        ),
-        action(
-            "adddependency",
-            ":RESOURCE",
-            "Make it depend on that resource.",
-            "adddep",
-            needs_name=True,
-            run=lambda session, line: commands.resource.add_dependency(session, line.subject, line.value),
-        ),
-        action(
-            "removedependency",
-            ":RESOURCE",
-            "Remove a dependency.",
-            "removedep",
-            needs_name=True,
-            run=lambda session, line: commands.resource.remove_dependency(session, line.subject, line.value),
-        ),
-        action(
-            "listowners",
-            "",
-            "Show the possible owners.",
-            needs_name=True,
-            read_only=True,
+        query("NAME /listdependents", "resource dependents"),
+        action("NAME /adddependency|adddep:RESOURCE", "resource add-dependency"),
+        action("NAME /removedependency|removedep:RESOURCE", "resource remove-dependency"),
+        query(
+            "NAME /listowners",
+            help="Show the possible owners.",
             run=lambda session, line: commands.resource.owners(session, line.subject),
         ),
         action(
-            "addowner",
-            ":NODE",
-            "Add a possible owner; * stands for all nodes, including future ones.",
-            needs_name=True,
-            run=lambda session, line: commands.resource.add_owner(session, line.subject, line.value),
+            "NAME /addowner:NODE",
+            "resource add-owner",
+            help="Add a possible owner; * stands for all nodes, including future ones.",
         ),
+        action("NAME /removeowner|remowner:NODE", "resource remove-owner"),
         action(
-            "removeowner",
-            ":NODE",
-            "Remove a possible owner.",
-            "remowner",
-            needs_name=True,
-            run=lambda session, line: commands.resource.remove_owner(session, line.subject, line.value),
-        ),
-        action(
-            "setdependency",
-            '[:"[A] and ([B] or [C])"]',
-            "Replace its dependencies with this expression.",
-            "setdep",
-            needs_name=True,
+            'NAME /setdependency|setdep[:"[A] and ([B] or [C])"]',
+            "resource set-dependencies",
             run=lambda session, line: commands.resource.set_dependencies(session, line.subject, line.value),
             may_be_empty=True,
         ),
         windows_only(
-            "registerdns", "", "A name is published when it comes online or is changed, and daily.", is_action=True
+            "/registerdns", "A name is published when it comes online or is changed, and daily.", is_action=True
         ),
         *_CHECKPOINTS,
-        *LOGS,
+        query("NAME /logs", "resource logs"),
+        *LOG_MODIFIERS,
         *_FILES,
-        action(
-            "disable",
-            "",
-            "Stop it and its dependents, and skip them when the group starts.",
-            needs_name=True,
-            run=lambda session, line: commands.resource.disable(session, line.subject),
-        ),
-        action(
-            "enable",
-            "",
-            "Allow a disabled resource to start again.",
-            needs_name=True,
-            run=lambda session, line: commands.resource.enable(session, line.subject),
-        ),
+        action("NAME /disable", "resource disable"),
+        action("NAME /enable", "resource enable"),
         WAIT.of("online", "offline", "restart", "reload", "disable"),
         *secret_options("create"),
         *COMMON,

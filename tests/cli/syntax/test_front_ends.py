@@ -9,6 +9,8 @@ from clussvc import api
 from clussvc.api.requests import MODULES as API_MODULES
 from clussvc.api.requests import StartType
 from clussvc.api.support.owners import OBJECT_OF_KIND
+from cluster_cli.cluster_exe.objects import OBJECTS
+from cluster_cli.cluster_exe.spec import declared_command
 from cluster_cli.commands import DERIVED
 from cluster_cli.commands.declaration import all_commands
 from tests.test_layers import MODULES, imports, is_within
@@ -62,7 +64,7 @@ def requests_from(roots):
         name = pending.pop()
         module, _, member = name.rpartition(".")
         short, known = module.removeprefix("cluster_cli.commands."), definitions("cluster_cli.commands")[1]
-        module = known.get(short) or known.get(f"{short}_commands", module)
+        module = known.get(short, module)
         if name in seen or module not in MODULES:
             continue
         seen.add(name)
@@ -88,7 +90,8 @@ def linux_style():
 
 
 def cluster_exe():
-    by_declaration = [("file-server", "join"), ("file-server", "leave")]
+    actions = (option for spec in OBJECTS.values() for option in spec.options if not (option.run or spec.run))
+    by_declaration = {("file-server", "status"), *(tuple(action.command.split()) for action in actions)}
     derived = [command for command in all_commands() if command.path[0] in DERIVED or command.path in by_declaration]
     return ["cluster_cli.cluster_exe.objects.OBJECTS", *functions_of(derived)]
 
@@ -102,6 +105,15 @@ def test_no_request_is_missing_from_a_syntax(entries):
     missing = {declared.name for declared in api.declarations()} - reached - OF_ONE_SYNTAX.keys()
 
     assert missing == WITHOUT_A_COMMAND.keys()
+
+
+def test_every_action_has_a_call():
+    for spec in OBJECTS.values():
+        for option in spec.options:
+            if option.command:
+                assert declared_command(option.command).effect == "query" or not option.read_only, option.name
+            else:
+                assert option.modifier or option.windows_only or option.run or spec.run, option.name
 
 
 @pytest.mark.parametrize("package", ["commands", "output", "http_api", "console"])

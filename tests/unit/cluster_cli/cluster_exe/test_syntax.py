@@ -239,7 +239,7 @@ def test_usage_names_every_option() -> None:
             text = usage(spec, [option.name] if option.windows_only else [])
             assert f"/{option.name}" in text
             assert all(f"/{alias}" in text for alias in option.aliases)
-            assert option.help, f"{name} /{option.name} has no help"
+            assert option.description, f"{name} /{option.name} has no help"
             assert option.argument is Argument.NONE or option.argument_help, (
                 f"{name} /{option.name} does not show its argument"
             )
