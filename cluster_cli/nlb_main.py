@@ -11,15 +11,13 @@ import sys
 
 import click
 
-from clussvc.admin.client import CommandRefused
-from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import streams
 from cluster_cli.cluster_exe.execution import BAD_SYNTAX, exit_code
 from cluster_cli.cluster_exe.syntax import SyntaxProblem
 from cluster_cli.nlb.syntax import parse, usage
 from cluster_cli.output import render
-from cluster_cli.session import CommandFailed, Session, report_of_error
+from cluster_cli.session import FAILURES, Session, report_of
 
 BANNER = "NLB Cluster Control Utility of clussvc"
 
@@ -60,12 +58,8 @@ def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None
             flush=True,
         )
         return exit_code(screen.status)
-    except CommandRefused as refused:
-        return _fail(refused.report, json=json)
-    except CommandFailed as failed:
-        return _fail(failed.report, json=json)
-    except ClusterError as error:
-        return _fail(report_of_error(error), json=json)
+    except FAILURES as error:
+        return _fail(report_of(error), json=json)
     except BrokenPipeError:
         # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
         sys.stdout = None

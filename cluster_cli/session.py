@@ -12,7 +12,7 @@ from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.api.requests import Change, Query, R, declaration_of
 from clussvc.model.errors import ClusterError
-from clussvc.model.reports import Report
+from clussvc.model.reports import Report, needs_level
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Cluster, Failed, Outcome
 from clussvc.operations.cluster import WaitState as WaitState
@@ -146,13 +146,15 @@ class Session:
     def require_terminal(self) -> None:
         """Announce that the command runs for long, or without end. The web console refuses that."""
 
-    def require_level_2_release(self) -> None:
+    def require_level_2_release(self, remedy: str = "Upgrade every node, then run 'cluster upgrade finish'.") -> None:
         """Raise CommandFailed if the node's release does not know the features of functional level 2."""
         if not self.has_impact:
-            message = (
-                "The answering node runs an earlier release. Upgrade every node, then run 'cluster upgrade finish'."
-            )
-            raise CommandFailed(50, message, "not-supported")
+            raise CommandFailed(50, f"The answering node runs an earlier release. {remedy}", "not-supported")
+
+    def require_level(self, wanted: int) -> None:
+        """Raise CommandRefused if the cluster is below that functional level."""
+        if (level := self.level) < wanted:
+            raise CommandRefused(needs_level(wanted, level))
 
     def refuse_unconfirmed_risks(self) -> None:
         """Make a risky change need /yes or an answer at the terminal. Only the commands of earlier releases go on."""
@@ -379,6 +381,12 @@ STATUS_BY_ERROR = {
 """Win32 statuses for connection errors: no endpoint, call failed, access denied, bad stub data."""
 
 
-def report_of_error(error: ClusterError) -> Report:
-    """Convert a connection error to a report."""
-    return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=error.message)
+FAILURES = (CommandRefused, CommandFailed, ClusterError)
+"""What a command raises: a refusal of the service, one of its own, or a connection error."""
+
+
+def report_of(error: CommandRefused | CommandFailed | ClusterError) -> Report:
+    """Convert one of FAILURES to a report."""
+    if isinstance(error, ClusterError):
+        return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=error.message)
+    return error.report

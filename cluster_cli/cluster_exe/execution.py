@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.admin.client import CommandRefused, certificate_folder, connect
+from clussvc.api.support.owners import Owner
 from clussvc.model import messages
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
@@ -28,7 +29,7 @@ from cluster_cli.commands import DERIVED, is_derived
 from cluster_cli.commands.services import running
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render
-from cluster_cli.session import CommandFailed, Session, report_of_error, wait_limit
+from cluster_cli.session import FAILURES, CommandFailed, Session, report_of, wait_limit
 
 BAD_SYNTAX = 87
 
@@ -164,10 +165,8 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
         left = without_windows_options(invocation, session.note)
         left = left and without_windows_values(left, session.note, session.call)
         return run_command(left, session) if left else render.Screen(text="", data={"changed": False})
-    except (CommandRefused, CommandFailed) as refused:
-        report = refused.report
-    except ClusterError as error:
-        report = report_of_error(error)
+    except FAILURES as error:
+        report = report_of(error)
     if session.request and report.code in ("outcome-unknown", "connection-lost"):
         return with_outcome_advice(report, session.request)
     if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_KEYWORDS)):
@@ -209,15 +208,37 @@ def run_command(invocation: Invocation, session: Session) -> render.Screen:
     session.waits = invocation.has("wait") and _may_wait(invocation)
     session.timeout_s = wait_limit(invocation.argument("wait"), given=session.waits, default_s=None)
     if invocation.redundant:
-        from cluster_cli.cluster_exe import redundant_options
-
-        redundant_options.check(invocation, session)
+        _check_redundant_options(invocation, session)
     if invocation.object == "resource" and invocation.name and not invocation.has("create"):
         group, type_ = invocation.argument("group"), invocation.argument("type")
         if group or type_:
             commands.resource.selected(session, invocation.name, group, type_, invocation.argument("node"))
     run = action.run or invocation.spec.run or derived.call
     return running.run(session, lambda: run(session, invocation))
+
+
+def _check_redundant_options(invocation: Invocation, session: Session) -> None:
+    """Check options that only repeat a fact about the named object, such as /node in ``group WEB /delete /node:N1``.
+
+    Such an option cannot narrow its action. The command runs if the fact is true, and is refused otherwise.
+    """
+    kind, name, action = invocation.object, invocation.name, invocation.action.name
+    if action == "create":  # A new resource is on the node of its group.
+        kind, name = "group", invocation.argument("group")
+    if name is None:
+        return
+    status = commands.common.single(session.call(Owner.of(kind, name).status()))
+    for option in invocation.redundant:
+        key = "node" if option == "from" else option
+        value = invocation.argument(option) or ""
+        if status.get("instances"):
+            problem = f"is parallel, and /{option} cannot limit /{action} to one instance"
+        elif value.casefold() != status[key].casefold():
+            problem = f"has the {key} '{status[key]}', not '{value}'"
+        else:
+            continue
+        remedy = f"Nothing was done; correct the command or leave /{option} out."
+        raise CommandFailed(BAD_SYNTAX, f"'{status['name']}' {problem}. {remedy}", "bad-syntax")
 
 
 def _has_dry_run(command: str) -> bool:

@@ -136,7 +136,7 @@ class Invocation:
     warnings: tuple[str, ...] = ()
     """Warnings about harmless parts of the command that have no effect."""
     redundant: tuple[str, ...] = ()
-    """The options that :mod:`cluster_cli.cluster_exe.redundant_options` must check before the command runs."""
+    """The options that only repeat a fact about the named object, which must be checked before the command runs."""
 
     @property
     def name(self) -> str | None:

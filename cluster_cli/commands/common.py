@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from clussvc import api
 from clussvc.api.requests import R
 from clussvc.api.support.arguments import LAST_LINES_MAX
+from clussvc.api.support.owners import Owner
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.operations.cluster import Outcome
@@ -107,14 +109,24 @@ def _matches(kind: str, name: str, pattern: str) -> bool:
     return any(fnmatch.fnmatchcase(one, pattern) or one == pattern for one in map(str.casefold, names))
 
 
-def wait_and_show(
-    session: Session, operation: str, about: str | Sequence[str], show: Callable[[], Screen], limit_s: float | None
-) -> Screen:
-    """Wait for an operation (see ``Cluster.progress``) on one or several objects, then show them.
+def table(session: Session, kind: str, name: str | None) -> Screen:
+    """Show the row of one object, or those of all objects of the kind."""
+    return tables.screen(session, kind, session.call(Owner.of(kind, name).status()))
+
+
+def instance(session: Session, kind: str, name: str, node: str | None) -> str:
+    """Return the name of the instance of a group or resource on the node; without a node, the name itself."""
+    request = api.group.instance if kind == "group" else api.resource.instance
+    return session.call(request(name, node)) if node else name
+
+
+def wait_and_show(session: Session, operation: str, name: str, limit_s: float | None) -> Screen:
+    """Wait for an operation (see ``Cluster.progress``) such as ``group move``, then show its object.
 
     The status is 0, 997 (still in progress) or 5038 (failed).
     """
-    return with_outcome(*wait_for_outcome(session, operation, about, limit_s), show())
+    outcome = wait_for_outcome(session, operation, name, limit_s)
+    return with_outcome(*outcome, table(session, operation.split()[0], name))
 
 
 def wait_for_outcome(

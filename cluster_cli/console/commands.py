@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change, declaration_of
-from clussvc.model.errors import ClusterError
 from clussvc.model.security.secrets import MASK
 from cluster_cli.commands import preview
 from cluster_cli.commands.administration import configuration
@@ -21,7 +20,7 @@ from cluster_cli.console.session import OperationRuns, PageSession
 from cluster_cli.console.transfers import Transfers
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
-from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, UsageError, WhatIfStop, report_of_error
+from cluster_cli.session import CHANGES_AT_ONCE, FAILURES, UsageError, WhatIfStop, report_of
 
 NOTES_MAX: Final = 20
 _NOTHING: Final = Screen(text="", data=None)
@@ -45,8 +44,8 @@ def run(session: PageSession, request: Mapping[str, Any]) -> dict[str, Any]:
                 screen, changes = _run(session, calls, echo=bool(request.get("echo")))
         except OperationRuns as started:
             return {**reply(session, _NOTHING, _lines(session, calls, _NOTHING, [])), "operation": started.number}
-        except (CommandFailed, CommandRefused, ClusterError) as error:
-            report = report_of_error(error) if isinstance(error, ClusterError) else error.report
+        except FAILURES as error:
+            report = report_of(error)
             message = _ENCRYPTED if report.code == "passphrase-needed" else transfers.with_names(report.message)
             raise CommandRefused(replace(report, message=message)) from error
         answer = reply(session, screen, _lines(session, calls, screen, changes))

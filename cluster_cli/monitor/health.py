@@ -7,20 +7,16 @@ from typing import Final
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
 from cluster_cli.output import render
-from cluster_cli.output.render import Column, Screen, Table
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.output.render import Screen
+from cluster_cli.session import Session
 
 NOT_HEALTHY: Final = 13
 """ERROR_INVALID_DATA, as for a validation that fails."""
-GROUPS: Final = Table(
-    columns=(Column("Group", 20), Column("Node", 15), Column("Desired", 7), Column("Observed", 16), Column("Health", 8))
-)
 
 
 def show(session: Session) -> Screen:
     """Show the health report. The status is 0 unless the cluster's health is failed or unknown."""
-    if not session.has_impact:
-        raise CommandFailed(50, "The answering node runs an earlier release; use 'cluster group'.", "not-supported")
+    session.require_level_2_release("Use 'cluster group' instead.")
     data = session.call(api.insight.health())
     session.client.notes.clear()  # The problems include them.
     tolerates = "yes" if data["quorum"]["tolerates_node_failure"] else "no"
@@ -34,7 +30,7 @@ def show(session: Session) -> Screen:
         f"Tolerates one node failure: {tolerates}",
         *(f"Operation {one['number']}: {one['description']}" for one in data.get("operations", ())),
         "",
-        *GROUPS.lines(rows),
+        *render.HEALTH.lines(rows),
         *_more(data["group_count"] - len(data["groups"]), "groups"),
     ]
     for each in data["problems"]:

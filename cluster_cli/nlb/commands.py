@@ -13,16 +13,15 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused, connect, listed_target
-from clussvc.api.requests import Change, Query
+from clussvc.api.requests import Change, Query, R
 from clussvc.api.support.arguments import assigned
-from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from clussvc.nlb.config.port_rule import RuleScope
 from cluster_cli.nlb import health, waiting
-from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, ArgumentShape, NlbInvocation
+from cluster_cli.nlb.syntax import COMMANDS, EVERY_RULE, NlbInvocation, Shape
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, wait_limit
+from cluster_cli.session import FAILURES, STATUS_PENDING, CommandFailed, Session, UsageError, report_of, wait_limit
 
 OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004
 STOPPED, CONVERGING, CONVERGED, DEFAULT, DRAINING, SUSPENDED = 1005, 1006, 1007, 1008, 1009, 1013
@@ -79,16 +78,13 @@ def run(invocation: NlbInvocation, session: Session) -> Screen:
     command = invocation.command
     if command in ("start", "stop", "drainstop", "suspend", "resume", "enable", "disable", "drain"):
         return _control(invocation, session)
-    if invocation.scope.host and COMMANDS[command].shape is ArgumentShape.LOCAL:
-        _require_answering_host(invocation, session, invocation.scope.host)
+    if COMMANDS[command].shape is Shape.LOCAL:
+        return _local_report(invocation, session)
     return _HANDLERS[command](invocation, session)
 
 
-def _require_answering_host(invocation: NlbInvocation, session: Session, host: str) -> None:
-    if not all(_is_answering_host(cluster, host) for cluster in _clusters(invocation, session)):
-        command = f"nlb {invocation.command}"
-        problem = f"'{command}' reports only on the answering node, and cannot select the host {host!r}"
-        raise CommandFailed(87, f"{problem}. Run '{command} {invocation.scope.cluster}' on that node.", "bad-syntax")
+def _block(cluster: Mapping[str, Any], lines: Iterable[str]) -> str:
+    return "\n".join([f"Cluster {cluster['cluster_ip']}", *lines])
 
 
 def _is_answering_host(cluster: Mapping[str, Any], wanted: str) -> bool:
@@ -121,7 +117,7 @@ def describe_control(command: str, results: Iterable[tuple[Mapping[str, Any], li
     blocks, data, worst = [], [], 0
     for cluster, answers in results:
         lines = [_done_line(command, one) for one in answers]
-        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        blocks.append(_block(cluster, lines))
         data.append({"cluster": cluster["cluster_ip"], "hosts": answers})
         worst = worst or next((one["status"] for one in answers if one["status"] not in (OK, ALREADY, DRAIN_STOP)), 0)
     return Screen(text="\n\n".join(blocks), data=data, status=worst)
@@ -144,19 +140,26 @@ def control_hosts(
 ) -> list[dict[str, Any]]:
     """Run a control command, and return the result for each host. Retries if the state changed after it was read."""
     parts = (name, command, host, ports.text())
-    attempt = 1
-    while True:
+
+    def attempt() -> list[dict[str, Any]]:
         answers: list[dict[str, Any]] = [*map(dict, session.call(api.nlb.judge(*parts)))]
-        if not any(one["status"] in (OK, DRAIN_STOP) for one in answers):
-            return answers
-        try:
+        if any(one["status"] in (OK, DRAIN_STOP) for one in answers):
             session.change(api.nlb.control(*parts))
-        except CommandRefused as refused:
-            if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:
-                raise
-            attempt += 1
-            continue
         return answers
+
+    return _retried(attempt)
+
+
+def _retried(attempt: Callable[[], R]) -> R:
+    """Make a read-modify-write change, and retry it if it conflicts with a concurrent one."""
+    for count in range(1, ATTEMPTS_MAX):
+        try:
+            return attempt()
+        except CommandRefused as refused:
+            if refused.report.code != "property-changed":
+                raise
+            time.sleep(0.05 * count)
+    return attempt()
 
 
 def _done_line(command: str, answer: Mapping[str, Any]) -> str:
@@ -178,7 +181,7 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
         return scope.host
     if scope.host is not None and not _is_answering_host(cluster, scope.host):
         problem = f"/local means {cluster['here']}, but the command names the host {scope.host!r}"
-        raise CommandFailed(87, f"{problem}. Nothing was done; leave one of the two out.", "bad-argument")
+        raise UsageError(f"{problem}. Nothing was done; leave one of the two out.")
     if "local" in invocation.options or (scope.cluster is None and not scope.everywhere):
         return str(cluster["here"])
     return ""
@@ -207,7 +210,7 @@ def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any
 
 
 def _query(invocation: NlbInvocation, session: Session) -> Screen:
-    blocks, data, status = [], [], 0
+    blocks, data = [], []
     for cluster in _clusters(invocation, session):
         answer = session.call(api.nlb.status(cluster["name"]))
         wanted = _host(invocation, cluster)
@@ -217,10 +220,10 @@ def _query(invocation: NlbInvocation, session: Session) -> Screen:
         lines = [line for host in hosts for line in _state_lines(host)]
         if answer["detail"]:
             session.note(answer["detail"])
-        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        blocks.append(_block(cluster, lines))
         codes = [_QUERY_STATUS.get(host["state"], STOPPED) for host in hosts]
         data.append(answer | {"hosts": [host | {"status": code} for host, code in zip(hosts, codes, strict=True)]})
-    return Screen(text="\n\n".join(blocks), data=data, status=status)
+    return Screen(text="\n\n".join(blocks), data=data)
 
 
 def _is_host(host: Mapping[str, Any], wanted: str, answer: Mapping[str, Any]) -> bool:
@@ -277,7 +280,7 @@ def _query_port(invocation: NlbInvocation, session: Session) -> Screen:
             lines.append(f"Packets of all rules here: {_counted(answer['packets'])}")
         if not answer["rules"]:
             lines, status = [f"Port rule not found: no rule contains {invocation.ports.text()}"], NOT_FOUND
-        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        blocks.append(_block(cluster, lines))
         data.append(answer)
     return Screen(text="\n\n".join(blocks), data=data, status=status)
 
@@ -301,65 +304,58 @@ def _packet_lines(packets: Mapping[str, Any] | None) -> list[str]:
     return lines
 
 
-def _params(invocation: NlbInvocation, session: Session) -> Screen:
-    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
-        return [
-            "Retrieving parameters",
-            *_parameter_lines(answer["parameters"]),
-            "",
-            *_rule_lines(answer["rules"]),
-            "",
-            "Statistics:",
-            "",
-            f"{'Number of active connections':<36}= {_or_unknown(answer['statistics'].get('connections'))}",
-            f"{'Number of descriptors allocated':<36}= {_or_unknown(answer['statistics'].get('descriptors'))}",
-        ]
-
-    return _local_blocks(invocation, session, api.nlb.params, block)
+def _params(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+    return [
+        "Retrieving parameters",
+        *_parameter_lines(answer["parameters"]),
+        "",
+        *_rule_lines(answer["rules"]),
+        "",
+        "Statistics:",
+        "",
+        f"{'Number of active connections':<36}= {_or_unknown(answer['statistics'].get('connections'))}",
+        f"{'Number of descriptors allocated':<36}= {_or_unknown(answer['statistics'].get('descriptors'))}",
+    ]
 
 
-def _display(invocation: NlbInvocation, session: Session) -> Screen:
-    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
-        here = [host for host in answer["hosts"] if host["node"] == cluster["here"]]
-        return [
-            "=== Configuration: ===",
-            "",
-            *_parameter_lines(answer["parameters"]),
-            "",
-            *_rule_lines(answer["rules"]),
-            "",
-            "=== Event messages: ===",
-            "",
-            *(f"{render.utc(one['at_ms'])}  {one['id']:>3}  {one['text']}" for one in answer["events"]),
-            "",
-            "=== IP configuration: ===",
-            "",
-            *answer["addresses"],
-            "",
-            "=== Packets: ===",
-            "",
-            *_packet_lines(answer["packets"]),
-            "",
-            "=== Current state: ===",
-            "",
-            *(line for host in here for line in _state_lines(host)),
-        ]
-
-    return _local_blocks(invocation, session, api.nlb.display, block)
+def _display(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+    here = [host for host in answer["hosts"] if host["node"] == cluster["here"]]
+    return [
+        "=== Configuration: ===",
+        "",
+        *_parameter_lines(answer["parameters"]),
+        "",
+        *_rule_lines(answer["rules"]),
+        "",
+        "=== Event messages: ===",
+        "",
+        *(f"{render.utc(one['at_ms'])}  {one['id']:>3}  {one['text']}" for one in answer["events"]),
+        "",
+        "=== IP configuration: ===",
+        "",
+        *answer["addresses"],
+        "",
+        "=== Packets: ===",
+        "",
+        *_packet_lines(answer["packets"]),
+        "",
+        "=== Current state: ===",
+        "",
+        *(line for host in here for line in _state_lines(host)),
+    ]
 
 
-def _local_blocks(
-    invocation: NlbInvocation,
-    session: Session,
-    query: Callable[[str], Query[Any]],
-    block: Callable[[Mapping[str, Any], Mapping[str, Any]], list[str]],
-) -> Screen:
-    blocks, data = [], []
-    for cluster in _clusters(invocation, session):
-        answer = session.call(query(cluster["name"]))
-        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *block(cluster, answer)]))
-        data.append(answer)
-    return Screen(text="\n\n".join(blocks), data=data)
+def _local_report(invocation: NlbInvocation, session: Session) -> Screen:
+    """Run a query that only the answering node's host answers."""
+    clusters, host = _clusters(invocation, session), invocation.scope.host
+    if host and not all(_is_answering_host(cluster, host) for cluster in clusters):
+        command = f"nlb {invocation.command}"
+        problem = f"'{command}' reports only on the answering node, and cannot select the host {host!r}"
+        raise CommandFailed(87, f"{problem}. Run '{command} {invocation.scope.cluster}' on that node.", "bad-syntax")
+    query, lines_of = _LOCAL_REPORTS[invocation.command]
+    answers = [session.call(query(cluster["name"])) for cluster in clusters]
+    blocks = (_block(cluster, lines_of(cluster, answer)) for cluster, answer in zip(clusters, answers, strict=True))
+    return Screen(text="\n\n".join(blocks), data=answers)
 
 
 def _parameter_lines(pairs: Iterable[Sequence[Any]]) -> list[str]:
@@ -389,40 +385,30 @@ def _or_unknown(value: object) -> object:
     return "unknown (the host is stopped)" if value is None else value
 
 
-def _reload(invocation: NlbInvocation, session: Session) -> Screen:
-    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
-        if answer["in_use"]:
-            return ["The current parameters are in use; changes are applied automatically."]
-        return [answer["because"]]
-
-    return _local_blocks(invocation, session, api.nlb.reload, block)
+def _reload(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+    if answer["in_use"]:
+        return ["The current parameters are in use; changes are applied automatically."]
+    return [answer["because"]]
 
 
-def _connections(invocation: NlbInvocation, session: Session) -> Screen:
-    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
-        table = [
-            f"{one['protocol']:<5} {one['client']:<47} {one['server']:<47} {one['state']}".rstrip()
-            for one in answer["connections"]
-        ]
-        return [f"{answer['count']} connection(s) are tracked", *table]
-
-    return _local_blocks(invocation, session, api.nlb.connections, block)
+def _connections(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+    table = [
+        f"{one['protocol']:<5} {one['client']:<47} {one['server']:<47} {one['state']}".rstrip()
+        for one in answer["connections"]
+    ]
+    return [f"{answer['count']} connection(s) are tracked", *table]
 
 
-def _history(invocation: NlbInvocation, session: Session) -> Screen:
-    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
-        lines = [f"{render.utc(one['at_ms'])}  {one['state']:<12} {one['because']}".rstrip() for one in answer["steps"]]
-        return lines or ["This node has not converged since it started."]
-
-    return _local_blocks(invocation, session, api.nlb.history, block)
+def _history(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+    lines = [f"{render.utc(one['at_ms'])}  {one['state']:<12} {one['because']}".rstrip() for one in answer["steps"]]
+    return lines or ["This node has not converged since it started."]
 
 
 def _explain(invocation: NlbInvocation, session: Session) -> Screen:
     cluster, protocol, client, server = invocation.args
     flags = invocation.options.get("flags", "")
     answer = session.call(api.nlb.explain(cluster, protocol, client, server, flags))
-    text = "\n".join([f"Cluster {answer['cluster_ip']}", *answer["sentences"]])
-    return Screen(text=text, data=answer)
+    return Screen(text=_block(answer, answer["sentences"]), data=answer)
 
 
 def _ip2mac(invocation: NlbInvocation, session: Session) -> Screen:
@@ -434,7 +420,7 @@ def _ip2mac(invocation: NlbInvocation, session: Session) -> Screen:
     try:
         address = ipaddress.ip_address(given)
     except ValueError:
-        raise CommandFailed(87, f"{given!r} is not an address; give one such as 192.0.2.10.", "bad-argument") from None
+        raise UsageError(f"{given!r} is not an address; give one such as 192.0.2.10.") from None
     macs = {mode.value: mac_text(cluster_mac(mode, address)) for mode in OperationMode}
     lines = [
         f"{'Cluster:':<22}{address}",
@@ -456,7 +442,7 @@ def _rule(invocation: NlbInvocation, session: Session) -> Screen:
         options = invocation.options
         follows = (options.get("resource", ""), _as_probe(options.get("probe", "")))
         rule = re.sub(r"(?<=probe=)https?://\S+", lambda url: _as_probe(url[0]), rest[1])
-        _change_with_retry(session, api.nlb.edit_rules(cluster, rest[0].casefold(), rule, *follows))
+        _retried(lambda: session.change(api.nlb.edit_rules(cluster, rest[0].casefold(), rule, *follows)))
     answer = session.call(api.nlb.clusters(cluster))[0]
     lines = [f"Cluster {answer['cluster_ip']}", *_rule_lines(answer["rules"])]
     bound = [f"{one['title']} is bound to resource '{one['resource']}'" for one in answer["rules"] if one["resource"]]
@@ -471,39 +457,24 @@ def _as_probe(text: str) -> str:
         return f"http:{url[2] or ''}{url[3] or '/'}"
     if "://" in text:
         reason = "each host probes its own server; write http:PORT/PATH, such as http:8080/health"
-        raise CommandFailed(87, f"{text!r} is not a valid probe: {reason}.", "bad-argument")
+        raise UsageError(f"{text!r} is not a valid probe: {reason}.")
     return text
 
 
 def _weight(invocation: NlbInvocation, session: Session) -> Screen:
-    _change_with_retry(session, api.nlb.set_weight(*invocation.args))
+    _retried(lambda: session.change(api.nlb.set_weight(*invocation.args)))
     return _hosts_screen(session, invocation.args[0])
 
 
 def _add_host(invocation: NlbInvocation, session: Session) -> Screen:
-    options = invocation.options
-    _change_with_retry(
-        session,
-        api.nlb.add_host(invocation.args[0], invocation.args[1], options.get("priority", ""), options.get("dip", "")),
-    )
+    priority, dip = invocation.options.get("priority", ""), invocation.options.get("dip", "")
+    _retried(lambda: session.change(api.nlb.add_host(invocation.args[0], invocation.args[1], priority, dip)))
     return _hosts_screen(session, invocation.args[0])
 
 
 def _remove_host(invocation: NlbInvocation, session: Session) -> Screen:
-    _change_with_retry(session, api.nlb.remove_host(*invocation.args))
+    _retried(lambda: session.change(api.nlb.remove_host(*invocation.args)))
     return _hosts_screen(session, invocation.args[0])
-
-
-def _change_with_retry(session: Session, change: Change) -> None:
-    """Make a read-modify-write change, and retry it if it conflicts with a concurrent one."""
-    for attempt in range(1, ATTEMPTS_MAX + 1):
-        try:
-            session.change(change)
-            return
-        except CommandRefused as refused:
-            if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:
-                raise
-            time.sleep(0.05 * attempt)
 
 
 def _hosts_screen(session: Session, cluster: str) -> Screen:
@@ -519,17 +490,11 @@ def _hosts_screen(session: Session, cluster: str) -> Screen:
 def _create(invocation: NlbInvocation, session: Session) -> Screen:
     name = invocation.args[0]
     if ":" in name:
-        raise CommandFailed(
-            87,
-            f"The name {name!r} must not contain a colon, which separates cluster and host in commands.",
-            "bad-argument",
-        )
+        raise UsageError(f"The name {name!r} must not contain a colon, which separates cluster and host in commands.")
     options = invocation.options
     missing = [f"/{option}" for option in ("ip", "mask", "hosts") if not options.get(option)]
     if missing:
-        raise CommandFailed(
-            87, f"'nlb create' needs {', '.join(missing)}; 'nlb help' shows the syntax.", "bad-argument"
-        )
+        raise UsageError(f"'nlb create' needs {', '.join(missing)}; 'nlb help' shows the syntax.")
     hosts = [host.strip() for host in options["hosts"].split(",") if host.strip()]
     group = options.get("group") or name
     known = {str(one["name"]).casefold() for one in session.call(api.group.status())}
@@ -568,7 +533,7 @@ def _diagnose(invocation: NlbInvocation, session: Session) -> Screen:
         findings = answer["findings"]
         lines = findings or ["No problems were found, and all hosts agree."]
         worst = BAD_PARAMS if findings else worst
-        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        blocks.append(_block(cluster, lines))
         data.append(answer)
     return Screen(text="\n\n".join(blocks) or "There is no load-balanced cluster.", data=data, status=worst)
 
@@ -579,7 +544,7 @@ def _host_list(invocation: NlbInvocation, session: Session) -> Screen:
         return _save_host_list(session, Path(file))
     if what.casefold() == "load":
         return _load_host_list(Path(file))
-    raise CommandFailed(87, f"{what!r} is neither save nor load.", "bad-argument")
+    raise UsageError(f"{what!r} is neither save nor load.")
 
 
 def _save_host_list(session: Session, path: Path) -> Screen:
@@ -600,25 +565,20 @@ def _load_host_list(path: Path) -> Screen:
     except OSError as error:
         raise CommandFailed(1, f"{path} cannot be read: {error.strerror}.", "file") from error
     except ValueError as error:
-        raise CommandFailed(87, f"{path}: {error}.", "bad-argument") from error
+        raise UsageError(f"{path}: {error}.") from error
     targets = [target for line in text.splitlines() if (target := listed_target(line))]
     if len(raw) > HOST_LIST_BYTES_MAX or len(targets) > HOST_LIST_LINES_MAX:
-        raise CommandFailed(
-            87, f"{path} is too long; a host list has at most {HOST_LIST_LINES_MAX} lines.", "bad-argument"
-        )
+        raise UsageError(f"{path} is too long; a host list has at most {HOST_LIST_LINES_MAX} lines.")
     lines = []
     data: list[dict[str, Any]] = []
     for target in targets:
         try:
             with connect(target) as client:
                 found = client.send(api.nlb.clusters(None))
-        except CommandRefused as refused:
-            lines.append(f"{target}: {refused.report.message}")
-            data.append({"target": target, "error": refused.report.message})
-            continue
-        except ClusterError as error:
-            lines.append(f"{target}: {error.message}")
-            data.append({"target": target, "error": error.message})
+        except FAILURES as error:
+            message = report_of(error).message
+            lines.append(f"{target}: {message}")
+            data.append({"target": target, "error": message})
             continue
         names = ", ".join(f"{one['cluster_ip']} ({one['name']})" for one in found)
         here = found[0]["here"] if found else "it"
@@ -627,17 +587,20 @@ def _load_host_list(path: Path) -> Screen:
     return Screen(text="\n".join(lines) or f"{path} lists no hosts.", data=data)
 
 
+_Lines = Callable[[Mapping[str, Any], Mapping[str, Any]], list[str]]
+_LOCAL_REPORTS: Final[Mapping[str, tuple[Callable[[str], Query[Any]], _Lines]]] = {
+    "reload": (api.nlb.reload, _reload),
+    "display": (api.nlb.display, _display),
+    "params": (api.nlb.params, _params),
+    "connections": (api.nlb.connections, _connections),
+    "history": (api.nlb.history, _history),
+}
 _HANDLERS: Final[Mapping[str, Callable[[NlbInvocation, Session], Screen]]] = {
     "query": _query,
     "health": health.show_health,
     "queryport": _query_port,
-    "reload": _reload,
-    "display": _display,
-    "params": _params,
     "ip2mac": _ip2mac,
     "explain": _explain,
-    "connections": _connections,
-    "history": _history,
     "create": _create,
     "delete": waiting.delete,
     "addhost": _add_host,

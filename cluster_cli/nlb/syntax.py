@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
-from typing import Final
+from typing import Final, NamedTuple
 
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from clussvc.nlb.config.port_rule import RuleScope, parse_scope
@@ -27,233 +27,128 @@ from cluster_cli.cluster_exe.syntax import SyntaxProblem, is_option
 ARGS_MAX: Final = 64
 TIMEOUT_MS_MAX: Final = 600_000
 
+_SCOPE = "[{CLUSTER[:HOST] | all {local | global}}]"
+
 
 @unique
-class ArgumentShape(Enum):
-    """The kind of arguments that a command takes."""
+class Shape(Enum):
+    """The arguments that select hosts and port rules, as the help shows them."""
 
-    NONE = "none"
-    SCOPE = "scope"
-    """``[scope]``"""
-    LOCAL = "local"
-    """``[CLUSTER | all [local]]``: answered by this node only."""
-    CLUSTER = "cluster"
-    """``[CLUSTER | all]``: about all hosts."""
-    PORT_SCOPE = "port scope"
-    """``[port scope] [scope]``"""
-    ONE_PORT = "one port"
-    """``[VIP:]PORT [scope]``"""
-    ADDRESS = "address"
-    WORDS = "words"
-    """Command-specific arguments, as many as its ``CommandSpec`` allows."""
+    SCOPE = _SCOPE
+    LOCAL = "[{CLUSTER | all [local]}]"
+    """Answered by this node only."""
+    CLUSTER = "[{CLUSTER | all}]"
+    """About all hosts."""
+    PORT_SCOPE = "[{VIP[:{PORT | all}] | all[:{PORT | all}]}] " + _SCOPE
+    ONE_PORT = "[VIP:]PORT " + _SCOPE
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CommandSpec:
+class Words(NamedTuple):
+    """Command-specific arguments, and the range for their number."""
+
+    usage: str
+    least: int
+    most: int
+
+
+class CommandSpec(NamedTuple):
     """The grammar of one command."""
 
     name: str
-    aliases: tuple[str, ...] = ()
-    shape: ArgumentShape
-    args_usage: str = ""
-    """Its arguments, as the help shows them."""
-    args_min: int = 0
-    args_max: int = 0
-    """The range for the number of command-specific arguments."""
+    shape: Shape | Words
+    help: str
     options: tuple[str, ...] = ()
     """Options that only this command has."""
-    help: str = ""
+    aliases: tuple[str, ...] = ()
 
+    @property
+    def args_usage(self) -> str:
+        """Its arguments, as the help shows them."""
+        return self.shape.usage if isinstance(self.shape, Words) else self.shape.value
 
-_SCOPE = "[{CLUSTER[:HOST] | all {local | global}}]"
-_PORTS = "[{VIP[:{PORT | all}] | all[:{PORT | all}]}]"
 
 _COMMANDS = (
-    CommandSpec(name="help", aliases=("?", "h"), shape=ArgumentShape.NONE, help="Show this help."),
+    CommandSpec("help", Words("", 0, 0), "Show this help.", aliases=("?", "h")),
+    CommandSpec("query", Shape.SCOPE, "Show each host's convergence state and the hosts it converged with."),
     CommandSpec(
-        name="query",
-        shape=ArgumentShape.SCOPE,
-        args_usage=_SCOPE,
-        help="Show each host's convergence state and the hosts it converged with.",
+        "health",
+        Shape.CLUSTER,
+        "Show the health of the whole cluster: each host's state, share, connections, packets and probes.",
     ),
     CommandSpec(
-        name="health",
-        shape=ArgumentShape.CLUSTER,
-        args_usage="[{CLUSTER | all}]",
-        help="Show the health of the whole cluster: each host's state, share, connections, packets and probes.",
+        "suspend", Shape.SCOPE, "Stop, and refuse every control command except resume and query.", options=("yes",)
     ),
+    CommandSpec("resume", Shape.SCOPE, "Accept control commands again; the host stays stopped."),
+    CommandSpec("start", Shape.SCOPE, "Start handling traffic; this also cancels a drainstop."),
+    CommandSpec("stop", Shape.SCOPE, "Stop handling traffic at once; open connections are lost.", options=("yes",)),
     CommandSpec(
-        name="suspend",
-        shape=ArgumentShape.SCOPE,
-        args_usage=_SCOPE,
-        options=("yes",),
-        help="Stop, and refuse every control command except resume and query.",
-    ),
-    CommandSpec(
-        name="resume",
-        shape=ArgumentShape.SCOPE,
-        args_usage=_SCOPE,
-        help="Accept control commands again; the host stays stopped.",
-    ),
-    CommandSpec(
-        name="start",
-        shape=ArgumentShape.SCOPE,
-        args_usage=_SCOPE,
-        help="Start handling traffic; this also cancels a drainstop.",
-    ),
-    CommandSpec(
-        name="stop",
-        shape=ArgumentShape.SCOPE,
-        args_usage=_SCOPE,
-        options=("yes",),
-        help="Stop handling traffic at once; open connections are lost.",
-    ),
-    CommandSpec(
-        name="drainstop",
-        shape=ArgumentShape.SCOPE,
-        args_usage=_SCOPE,
+        "drainstop",
+        Shape.SCOPE,
+        "Accept no new connections, let open ones finish, then stop; /wait[:SECONDS] waits for that.",
         options=("wait", "yes"),
-        help="Accept no new connections, let open ones finish, then stop; /wait[:SECONDS] waits for that.",
     ),
+    CommandSpec("enable", Shape.PORT_SCOPE, "Resume handling traffic for the rule that contains the port."),
+    CommandSpec("disable", Shape.PORT_SCOPE, "Stop handling traffic for the rule on these hosts.", options=("yes",)),
     CommandSpec(
-        name="enable",
-        shape=ArgumentShape.PORT_SCOPE,
-        args_usage=f"{_PORTS} {_SCOPE}",
-        help="Resume handling traffic for the rule that contains the port.",
-    ),
-    CommandSpec(
-        name="disable",
-        shape=ArgumentShape.PORT_SCOPE,
-        args_usage=f"{_PORTS} {_SCOPE}",
+        "drain",
+        Shape.PORT_SCOPE,
+        "Accept no new connections for the rule on these hosts; open ones continue.",
         options=("yes",),
-        help="Stop handling traffic for the rule on these hosts.",
     ),
+    CommandSpec("queryport", Shape.ONE_PORT, "Show the state and packet counters of the rule that contains the port."),
     CommandSpec(
-        name="drain",
-        shape=ArgumentShape.PORT_SCOPE,
-        args_usage=f"{_PORTS} {_SCOPE}",
-        options=("yes",),
-        help="Accept no new connections for the rule on these hosts; open ones continue.",
+        "reload", Shape.LOCAL, "Show whether the current parameters are in use; they are reloaded automatically."
     ),
+    CommandSpec("display", Shape.LOCAL, "Show this node's parameters, recent events, addresses and state."),
+    CommandSpec("params", Shape.LOCAL, "Show this node's parameters, rules and statistics."),
+    CommandSpec("ip2mac", Words("ADDRESS", 1, 1), "Show a cluster's MAC address in each mode."),
     CommandSpec(
-        name="queryport",
-        shape=ArgumentShape.ONE_PORT,
-        args_usage=f"[VIP:]PORT {_SCOPE}",
-        help="Show the state and packet counters of the rule that contains the port.",
-    ),
-    CommandSpec(
-        name="reload",
-        shape=ArgumentShape.LOCAL,
-        args_usage="[{CLUSTER | all [local]}]",
-        help="Show whether the current parameters are in use; they are reloaded automatically.",
-    ),
-    CommandSpec(
-        name="display",
-        shape=ArgumentShape.LOCAL,
-        args_usage="[{CLUSTER | all [local]}]",
-        help="Show this node's parameters, recent events, addresses and state.",
-    ),
-    CommandSpec(
-        name="params",
-        shape=ArgumentShape.LOCAL,
-        args_usage="[{CLUSTER | all [local]}]",
-        help="Show this node's parameters, rules and statistics.",
-    ),
-    CommandSpec(
-        name="ip2mac",
-        shape=ArgumentShape.ADDRESS,
-        args_usage="ADDRESS",
-        help="Show a cluster's MAC address in each mode.",
-    ),
-    CommandSpec(
-        name="explain",
-        aliases=("filter",),
-        shape=ArgumentShape.WORDS,
-        args_usage="CLUSTER {tcp|udp|icmp|gre|ipsec} CLIENT[:PORT] SERVER[:PORT]",
-        args_min=4,
-        args_max=4,
+        "explain",
+        Words("CLUSTER {tcp|udp|icmp|gre|ipsec} CLIENT[:PORT] SERVER[:PORT]", 4, 4),
+        "Show which host accepts a packet, and why; /flags:{syn|fin|rst} sets TCP flags.",
         options=("flags",),
-        help="Show which host accepts a packet, and why; /flags:{syn|fin|rst} sets TCP flags.",
+        aliases=("filter",),
     ),
     CommandSpec(
-        name="connections",
-        shape=ArgumentShape.LOCAL,
-        args_usage="[{CLUSTER | all [local]}]",
-        help="Show the connections that this node keeps although they now hash to another host.",
+        "connections", Shape.LOCAL, "Show the connections that this node keeps although they now hash to another host."
     ),
+    CommandSpec("history", Shape.LOCAL, "Show this node's convergence history, newest last."),
     CommandSpec(
-        name="history",
-        shape=ArgumentShape.LOCAL,
-        args_usage="[{CLUSTER | all [local]}]",
-        help="Show this node's convergence history, newest last.",
-    ),
-    CommandSpec(
-        name="create",
-        shape=ArgumentShape.WORDS,
-        args_usage="NAME",
-        args_min=1,
-        args_max=1,
+        "create",
+        Words("NAME", 1, 1),
+        "Create a load-balanced cluster: /ip:A /mask:M [/mode:{unicast|multicast|igmp}] [/interface:I] /hosts:N,...",
         options=("ip", "mask", "mode", "interface", "group", "hosts", "rule", "fullname"),
-        help="Create a load-balanced cluster: /ip:A /mask:M [/mode:{unicast|multicast|igmp}] [/interface:I] "
-        "/hosts:N,...",
     ),
     CommandSpec(
-        name="delete",
-        shape=ArgumentShape.WORDS,
-        args_usage="CLUSTER",
-        args_min=1,
-        args_max=1,
+        "delete",
+        Words("CLUSTER", 1, 1),
+        "Stop and delete a load-balanced cluster; /all: with the other resources of its group; /yes: do not ask.",
         options=("all", "yes"),
-        help="Stop and delete a load-balanced cluster; /all: with the other resources of its group; /yes: do not ask.",
     ),
     CommandSpec(
-        name="addhost",
-        shape=ArgumentShape.WORDS,
-        args_usage="CLUSTER NODE",
-        args_min=2,
-        args_max=2,
+        "addhost",
+        Words("CLUSTER NODE", 2, 2),
+        "Add a node as a host: [/priority:N] [/dip:ADDRESS].",
         options=("priority", "dip"),
-        help="Add a node as a host: [/priority:N] [/dip:ADDRESS].",
     ),
+    CommandSpec("removehost", Words("CLUSTER NODE", 2, 2), "Remove a host."),
     CommandSpec(
-        name="removehost",
-        shape=ArgumentShape.WORDS,
-        args_usage="CLUSTER NODE",
-        args_min=2,
-        args_max=2,
-        help="Remove a host.",
-    ),
-    CommandSpec(
-        name="rule",
-        shape=ArgumentShape.WORDS,
-        args_usage="CLUSTER [{add | remove | set} RULE]",
-        args_min=1,
-        args_max=3,
+        "rule",
+        Words("CLUSTER [{add | remove | set} RULE]", 1, 3),
+        "List or edit the port rules of all hosts: 'rule WEB add \"All 80-80 TCP Multiple Single\"'.",
         options=("resource", "probe"),
-        help="List or edit the port rules of all hosts: 'rule WEB add \"All 80-80 TCP Multiple Single\"'.",
     ),
     CommandSpec(
-        name="weight",
-        shape=ArgumentShape.WORDS,
-        args_usage="CLUSTER NODE [VIP:]PORT {WEIGHT | equal}",
-        args_min=4,
-        args_max=4,
-        help="Set a node's load weight (0..100) in a multiple-host rule, or its priority in a single-host rule.",
+        "weight",
+        Words("CLUSTER NODE [VIP:]PORT {WEIGHT | equal}", 4, 4),
+        "Set a node's load weight (0..100) in a multiple-host rule, or its priority in a single-host rule.",
     ),
     CommandSpec(
-        name="hostlist",
-        shape=ArgumentShape.WORDS,
-        args_usage="{save | load} FILE",
-        args_min=2,
-        args_max=2,
-        help="Save the hosts' addresses to a file, or query all hosts in such a file.",
+        "hostlist",
+        Words("{save | load} FILE", 2, 2),
+        "Save the hosts' addresses to a file, or query all hosts in such a file.",
     ),
-    CommandSpec(
-        name="diagnose",
-        shape=ArgumentShape.CLUSTER,
-        args_usage="[{CLUSTER | all}]",
-        help="Show problems and differences between hosts, with remedies.",
-    ),
+    CommandSpec("diagnose", Shape.CLUSTER, "Show problems and differences between hosts, with remedies."),
 )
 
 COMMANDS: Final[Mapping[str, CommandSpec]] = {spec.name: spec for spec in _COMMANDS}
@@ -312,47 +207,42 @@ class NlbInvocation:
 def parse(args: Sequence[str]) -> NlbInvocation:
     """Parse a command line without the program name. Raises SyntaxProblem."""
     if len(args) > ARGS_MAX:
-        raise SyntaxProblem(f"The command has {len(args)} arguments; the maximum is {ARGS_MAX}.", "nlb")
+        raise SyntaxProblem(f"The command has {len(args)} arguments; the maximum is {ARGS_MAX}.")
     plain, options, repeated, notes = _split(args)
     if not plain or "?" in options:
         return NlbInvocation(command="help", options=options, repeated=repeated)
     spec = _COMMANDS_BY_NAME.get(plain[0].casefold())
     if spec is None:
-        raise SyntaxProblem(f"{plain[0]!r} is not a command; the commands are: {', '.join(COMMANDS)}.", "nlb")
+        raise SyntaxProblem(f"{plain[0]!r} is not a command; the commands are: {', '.join(COMMANDS)}.")
     for name in options:
         if name not in _GENERAL and name not in spec.options:
             known = ", ".join(f"/{each}" for each in (*spec.options, "timeout", "local", "cluster"))
-            raise SyntaxProblem(f"'nlb {spec.name}' has no option /{name}; it has: {known}.", "nlb")
+            raise SyntaxProblem(f"'nlb {spec.name}' has no option /{name}; it has: {known}.")
     rest = plain[1:]
     scope, ports = HostScope(), RuleScope()
     own: tuple[str, ...] = ()
     match spec.shape:
-        case ArgumentShape.NONE:
-            _check_count(spec, rest, 0, 0)
-        case ArgumentShape.SCOPE:
+        case Shape.SCOPE:
             scope = _scope(spec, rest)
-        case ArgumentShape.LOCAL | ArgumentShape.CLUSTER:
+        case Shape.LOCAL | Shape.CLUSTER:
             scope = _cluster_scope(spec, rest)
-        case ArgumentShape.PORT_SCOPE:
+        case Shape.PORT_SCOPE:
             if rest:
                 ports, rest = parse_port_scope(rest[0]), rest[1:]
             scope = _scope(spec, rest)
-        case ArgumentShape.ONE_PORT:
+        case Shape.ONE_PORT:
             if not rest:
-                raise SyntaxProblem("'nlb queryport' needs a port: nlb queryport [VIP:]PORT.", "nlb")
+                raise SyntaxProblem("'nlb queryport' needs a port: nlb queryport [VIP:]PORT.")
             ports = parse_port_scope(rest[0])
             if ports.port is None:
-                raise SyntaxProblem(f"{rest[0]!r} does not specify a port; write PORT or VIP:PORT.", "nlb")
+                raise SyntaxProblem(f"{rest[0]!r} does not specify a port; write PORT or VIP:PORT.")
             scope = _scope(spec, rest[1:])
-        case ArgumentShape.ADDRESS:
-            _check_count(spec, rest, 1, 1)
-            own = tuple(rest)
-        case ArgumentShape.WORDS:
-            _check_count(spec, rest, spec.args_min, spec.args_max)
+        case Words(_, least, most):
+            _check_count(spec, rest, least, most)
             own = tuple(rest)
     _check_effects(spec, own, options)
     notes += tuple(_parts_without_effect(spec, scope, own, options))
-    if options.get("dest") and spec.shape in (ArgumentShape.SCOPE, ArgumentShape.PORT_SCOPE) and scope.host is None:
+    if options.get("dest") and spec.shape in (Shape.SCOPE, Shape.PORT_SCOPE) and scope.host is None:
         # /dest selects a host: nlb.exe sends the command to that address, so only the host with that address acts.
         scope = scope if options["dest"] == scope.cluster else HostScope(cluster=scope.cluster, host=options["dest"])
     if "local" in options and scope.cluster is None:
@@ -368,7 +258,7 @@ def _parts_without_effect(
     """Yield a note for each harmless part of the command that has no effect."""
     if "local" in options and spec.name in ("create", "addhost", "removehost", "weight"):
         yield f"'nlb {spec.name}' acts on the hosts that it names, so /local was ignored."
-    if scope.host and spec.shape is ArgumentShape.CLUSTER:
+    if scope.host and spec.shape is Shape.CLUSTER:
         yield f"'nlb {spec.name}' reports on all hosts, not only on {scope.host!r}."
     clears = spec.name == "rule" and len(own) > 1 and own[1].casefold() == "set"
     for name in _EMPTY_MEANS_NONE:
@@ -379,16 +269,16 @@ def _parts_without_effect(
 def _check_effects(spec: CommandSpec, own: Sequence[str], options: Mapping[str, str]) -> None:
     """Refuse options that the command would otherwise ignore."""
     if "local" in options and (spec.name == "delete" or (spec.name == "rule" and own[1:])):
-        raise SyntaxProblem(f"'nlb {spec.name}' changes the cluster for all hosts; leave /local out.", "nlb")
+        raise SyntaxProblem(f"'nlb {spec.name}' changes the cluster for all hosts; leave /local out.")
     edit = own[1].casefold() if own[1:] else ""
     for name, value in options.items():
         if name in _FLAGS and value:
-            raise SyntaxProblem(f"/{name} takes no argument, but {value!r} was given.", "nlb")
+            raise SyntaxProblem(f"/{name} takes no argument, but {value!r} was given.")
         may_be_empty = name in (*_FLAGS, "wait", *_EMPTY_MEANS_NONE)
         if not value.strip() and name in ("cluster", "dest", *spec.options) and not may_be_empty:
-            raise SyntaxProblem(f"/{name} has an empty value; give one, or leave /{name} out.", "nlb")
+            raise SyntaxProblem(f"/{name} has an empty value; give one, or leave /{name} out.")
         if name in ("resource", "probe") and edit not in ("add", "set"):
-            raise SyntaxProblem(f"/{name} belongs to 'nlb rule CLUSTER add' and 'set'; leave it out here.", "nlb")
+            raise SyntaxProblem(f"/{name} belongs to 'nlb rule CLUSTER add' and 'set'; leave it out here.")
 
 
 def _split(
@@ -403,9 +293,9 @@ def _split(
     while rest:
         token = rest.pop(0)
         if not normalize_name(token):
-            raise SyntaxProblem("One of the arguments is empty; give a name, or leave it out.", "nlb")
+            raise SyntaxProblem("One of the arguments is empty; give a name, or leave it out.")
         if len(token) > 1 and token[0] in DASHES:
-            raise SyntaxProblem(f"{token!r} begins with a typographic dash; type '-' or '/'.", "nlb")
+            raise SyntaxProblem(f"{token!r} begins with a typographic dash; type '-' or '/'.")
         if not is_option(token):
             plain.append(without_quotes(token).strip())
             continue
@@ -419,11 +309,11 @@ def _split(
             # nlb.exe takes the next word as the argument of these options.
             argument = rest.pop(0)
         if name in options and name != "rule":
-            raise SyntaxProblem(f"/{name} was given twice.", "nlb")
+            raise SyntaxProblem(f"/{name} was given twice.")
         if name in _IGNORED_OPTION_NOTES:
             notes.append(_IGNORED_OPTION_NOTES[name])
         if name == "timeout" and not (argument.isdecimal() and 0 < int(argument) <= TIMEOUT_MS_MAX):
-            raise SyntaxProblem(f"/timeout needs milliseconds, 1 to {TIMEOUT_MS_MAX}: /timeout 2000.", "nlb")
+            raise SyntaxProblem(f"/timeout needs milliseconds, 1 to {TIMEOUT_MS_MAX}: /timeout 2000.")
         options[name] = argument
         repeated[name] = (*repeated.get(name, ()), argument)
     return plain, options, repeated, tuple(notes)
@@ -431,9 +321,9 @@ def _split(
 
 def _check_count(spec: CommandSpec, rest: Sequence[str], least: int, most: int) -> None:
     if len(rest) < least:
-        raise SyntaxProblem(f"'nlb {spec.name}' needs: {spec.args_usage}.", "nlb")
+        raise SyntaxProblem(f"'nlb {spec.name}' needs: {spec.args_usage}.")
     if len(rest) > most:
-        raise SyntaxProblem(f"Unexpected argument {rest[most]!r} for 'nlb {spec.name} {spec.args_usage}'.", "nlb")
+        raise SyntaxProblem(f"Unexpected argument {rest[most]!r} for 'nlb {spec.name} {spec.args_usage}'.")
 
 
 def _scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
@@ -441,31 +331,29 @@ def _scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
         return HostScope()
     if rest[0].casefold() == "all":
         if len(rest) != 2 or rest[1].casefold() not in ("local", "global"):
-            raise SyntaxProblem("After 'all' write 'local' (this node) or 'global' (all hosts of its clusters).", "nlb")
+            raise SyntaxProblem("After 'all' write 'local' (this node) or 'global' (all hosts of its clusters).")
         return HostScope(everywhere=rest[1].casefold() == "global")
     _check_count(spec, rest, 0, 1)
     cluster, host = split_colon(rest[0])
     if rest[0].endswith(":") and not host and rest[0].count(":") == 1:
-        raise SyntaxProblem(f"{rest[0]!r} has no host after the colon; write CLUSTER or CLUSTER:HOST.", "nlb")
+        raise SyntaxProblem(f"{rest[0]!r} has no host after the colon; write CLUSTER or CLUSTER:HOST.")
     if not cluster:
-        raise SyntaxProblem(f"{rest[0]!r} has no cluster name; write CLUSTER or CLUSTER:HOST.", "nlb")
+        raise SyntaxProblem(f"{rest[0]!r} has no cluster name; write CLUSTER or CLUSTER:HOST.")
     return HostScope(cluster=cluster, host=host or None)
 
 
 def _cluster_scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
-    local, words = spec.shape is ArgumentShape.LOCAL, [each.casefold() for each in rest]
+    local, words = spec.shape is Shape.LOCAL, [each.casefold() for each in rest]
     if words == ["all", "local" if local else "global"]:
         return HostScope()
     if local and words == ["all", "global"]:
-        raise SyntaxProblem(
-            f"'nlb {spec.name}' reports only on the answering node; 'nlb health' shows all hosts.", "nlb"
-        )
+        raise SyntaxProblem(f"'nlb {spec.name}' reports only on the answering node; 'nlb health' shows all hosts.")
     _check_count(spec, rest, 0, 1)
     if not rest or rest[0].casefold() == "all":
         return HostScope()
     cluster, host = split_colon(rest[0])
     if host and spec.name == "health":
-        raise SyntaxProblem(f"'nlb {spec.name}' reports on all hosts, and cannot select the host {host!r}.", "nlb")
+        raise SyntaxProblem(f"'nlb {spec.name}' reports on all hosts, and cannot select the host {host!r}.")
     return HostScope(cluster=cluster, host=host or None)
 
 
@@ -474,7 +362,7 @@ def parse_port_scope(token: str) -> RuleScope:
     scope = parse_scope(token)
     if scope is None:
         forms = "PORT, VIP, VIP:PORT, VIP:all, all:PORT or all:all; ports are 0 to 65535"
-        raise SyntaxProblem(f"{token!r} is not a port rule selector; write {forms}.", "nlb")
+        raise SyntaxProblem(f"{token!r} is not a port rule selector; write {forms}.")
     return scope
 
 

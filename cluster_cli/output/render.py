@@ -70,6 +70,9 @@ CERTIFICATES: Final = _table(("Name", 24), ("Key", 16), ("Role", 14), ("Status",
 SESSIONS: Final = _table(
     ("Session", 12), ("Name", 16), ("Role", 13), ("Node", 10), ("From", 15), ("By", 11), ("Since", 20)
 )
+ATTRIBUTES: Final = _table(("Node", 15), ("Lifetime", 10), ("Name", 30), ("Value", 20))
+STRESS: Final = _table(("Group", 20), ("Step", 30), ("Times", 5), ("Median", 9), ("Longest", 9))
+HEALTH: Final = _table(("Group", 20), ("Node", 15), ("Desired", 7), ("Observed", 16), ("Health", 8))
 RELEASES: Final = _table(("Node", 15), ("Runs", 15), ("Installed", 15))
 ENDPOINTS: Final = _table(("Node", 15), ("URL", 40))
 TOKENS: Final = _table(("Name", 20), ("Role", 13), ("Expires", 20), ("Created by", 16))

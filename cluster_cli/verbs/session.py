@@ -15,7 +15,7 @@ from cluster_cli.cluster_exe import execution
 from cluster_cli.commands.services import running
 from cluster_cli.output import render, terminal
 from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, UsageError, report_of_error
+from cluster_cli.session import FAILURES, STATUS_PENDING, Session, UsageError, report_of
 from cluster_cli.verbs import errors
 from cluster_cli.verbs.errors import ExitCode
 from cluster_cli.verbs.progress import Progress
@@ -96,12 +96,10 @@ class LinuxSession(Session):
     def _outcome(self, command: Callable[[], Screen]) -> Screen | Report:
         try:
             return running.run(self, command)
-        except (CommandRefused, CommandFailed) as refused:
-            if isinstance(refused, UsageError) and not self.json:
+        except FAILURES as error:
+            if isinstance(error, UsageError) and not self.json:
                 raise
-            report = refused.report
-        except ClusterError as error:
-            report = report_of_error(error)
+            report = report_of(error)
         finally:
             self._progress.stop()
         if self.request and report.code in ("outcome-unknown", "connection-lost"):

@@ -54,14 +54,6 @@ def _refuse_overwriting(path: Path, source: str) -> None:
         raise CommandFailed(87, f"{path} is the passphrase file; give the backup another name.", "bad-argument")
 
 
-def recover(session: Session, file: str, source: str | None) -> Screen:
-    """Recreate a cluster from a backup on this machine (disaster recovery)."""
-    named = [f"--cluster={session.target}"] if session.target else []
-    if source:
-        named.append(f"--passphrase-file={source}")
-    return common.done("\n".join(common.service_program(["recover", file, *named], quiet=True)))
-
-
 def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
     """Return the configuration in a backup of this cluster."""
     from clussvc.admin.document import with_secrets
@@ -78,5 +70,4 @@ def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
             13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
         )
     # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
-    recent = session.call(api.cluster.version()).get("level_max", 0) >= 2
-    return document_of_backup(config) if recent else with_secrets(config)
+    return document_of_backup(config) if session.has_impact else with_secrets(config)

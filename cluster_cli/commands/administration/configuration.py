@@ -26,6 +26,7 @@ from cluster_cli.output import impact, render
 from cluster_cli.output.render import Screen
 from cluster_cli.session import (
     STATUS_CANCELLED,
+    STATUS_PENDING,
     CommandFailed,
     Session,
     UsageError,
@@ -34,6 +35,7 @@ from cluster_cli.session import (
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
 GROUP_NOT_READY: Final = 5016
+ADOPTION_WAIT_S: Final = 300.0
 CONTEXT_EVENTS: Final = 200
 """How many events before and after a time are read to detect timestamps from a wrong clock."""
 
@@ -122,10 +124,32 @@ def adopt(session: Session, groups: Sequence[str]) -> Screen:
 
     The offline GROUPS, by default all, come online on the nodes where their services run. This needs maintenance mode.
     """
-    from cluster_cli.commands.services import adoption
-
     session.busy("Probing the nodes...")
-    return adoption.adopt(session, groups)
+    limit_s = session.limit_s(ADOPTION_WAIT_S)
+    # The service goes on after the command has stopped waiting.
+    step_limit_s = max(limit_s, ADOPTION_WAIT_S) if limit_s and session.level >= 3 else limit_s
+    start = api.configuration.adopt([*groups], step_limit_s)
+    planned = commands.operation.plan_of(session, start)
+    lines, data = [*planned["notes"]], {**planned["details"]}
+    obstacle = data.pop("obstacle")
+    if obstacle and not session.whatif:
+        raise CommandFailed(5023, f"{obstacle} Nothing was changed.", "cannot-adopt")
+    if data["pacemaker"]:
+        lines.append(obstacle)
+    if not data["groups"]:
+        lines.append("No offline group has running services. Nothing was changed.")
+    elif session.whatif:
+        session.change_many([Change(*change) for change in planned["changes"]])
+        session.preview()
+        condition = " once Pacemaker is stopped" if data["pacemaker"] else ""
+        lines.append(f"These services can be adopted{condition}. Nothing was changed.")
+    else:
+        row = commands.operation.complete(session, start, limit_s=limit_s)
+        if not row["ended"]:
+            message = f"The adoption has not finished yet. {commands.operation.how_to_continue(row)}"
+            raise CommandFailed(STATUS_PENDING, message, "not-adopted")
+        lines.append("The running services were adopted. Check them, then run: cluster maintenance off")
+    return Screen(text="\n".join(lines), data=data | {"changed": bool(data["groups"]) and not session.whatif})
 
 
 @query("config backup")
@@ -155,7 +179,10 @@ def restore(session: Session, file: str, prune: bool, source: str | None) -> Scr
 @_PASSPHRASE
 def recover(session: Session, file: str, source: str | None) -> Screen:
     """Recreate the cluster from a backup on this empty machine."""
-    return commands.backups.recover(session, file, source)
+    named = [f"--cluster={session.target}"] if session.target else []
+    if source:
+        named.append(f"--passphrase-file={source}")
+    return common.done("\n".join(common.service_program(["recover", file, *named], quiet=True)))
 
 
 def names_file(text: str) -> bool:
@@ -237,9 +264,7 @@ def undo(session: Session, event: str) -> Screen:
     last = event.casefold() == "last"
     if not last and not (event.isdecimal() and len(event) <= 18 and (int(event) or not session.linux)):
         raise UsageError(f"{event!r} is not an event; give a number from 'cluster events list', or 'last'.")
-    if not session.has_impact:
-        message = "The answering node runs an earlier release, which can only roll back: 'cluster config rollback'."
-        raise CommandFailed(50, message, "not-supported")
+    session.require_level_2_release("It can only roll back: 'cluster config rollback'.")
     cursor = session.call(api.configuration.last_change(), fresh=True) if last else int(event)
     found = session.call(api.configuration.compare_undo(cursor))
     if found["changed"]:

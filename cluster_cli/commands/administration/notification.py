@@ -15,7 +15,7 @@ from cluster_cli.commands.kinds import (
 )
 from cluster_cli.output import render, terminal
 from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import Session
 
 PREFIX: Final = "Notify"
 NOT_DELIVERED: Final = 31
@@ -56,9 +56,7 @@ def send_test(session: Session) -> Screen:
     The command shows each result, and fails if one of the channels does.
     """
     session.busy("Sending a test notification...")
-    if not session.has_impact:
-        message = "The answering node runs an earlier release, which cannot send a test notification; upgrade it first."
-        raise CommandFailed(50, message, "not-supported")
+    session.require_level_2_release("Upgrade it first.")
     reply = session.call(api.upkeep.test_notification())
     lines = [f"Test notification from {reply['node']}:"]
     for channel in reply["channels"]:

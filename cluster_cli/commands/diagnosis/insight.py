@@ -97,23 +97,21 @@ def simulate(session: Session, event: Sequence[str]) -> Screen:
     EVENT is 'node NAME down|pause|resume|up', 'network|site NAME down', 'any node|network|site down', 'group NAME move
     [NODE]' or 'resource NAME fail'.
     """
-    args = event
-    if len(args) < 3:
+    if len(event) < 3:
         raise CommandFailed(
             87,
             "Give an event to simulate: cluster simulate node NAME down|pause|resume|up, any node down, group NAME "
             "moveto [NODE], or resource NAME fail.",
             "bad-argument",
         )
-    kind = {"res": "resource", "net": "network", "resourcegroup": "group", "resgroup": "group"}.get(
-        args[0].lower(), args[0].lower()
-    )
-    if args[3:] and args[2].lower() not in ("move", "moveto"):
-        raise CommandFailed(87, f"Unexpected argument {args[3]!r}; only 'moveto' takes a node.", "bad-argument")
-    if (kind, args[2].lower()) == ("any", "down"):
-        return _any(session, args[1].lower())
-    verb = {"move": "moveto"}.get(args[2].lower(), args[2].lower())
-    data = session.call(api.cluster.what_if(kind, verb, args[1], args[3] if len(args) > 3 else None))
+    kind, name, verb, targets = event[0].lower(), event[1], event[2].lower(), event[3:]
+    kind = {"res": "resource", "net": "network", "resourcegroup": "group", "resgroup": "group"}.get(kind, kind)
+    verb = "moveto" if verb == "move" else verb
+    if targets and verb != "moveto":
+        raise CommandFailed(87, f"Unexpected argument {targets[0]!r}; only 'moveto' takes a node.", "bad-argument")
+    if (kind, verb) == ("any", "down"):
+        return _any(session, name.lower())
+    data = session.call(api.cluster.what_if(kind, verb, name, targets[0] if targets else None))
     return Screen(text=describe_simulation(data), data=data)
 
 

@@ -15,7 +15,7 @@ from cluster_cli.commands.kinds import (
 )
 from cluster_cli.output import overview, terminal
 from cluster_cli.output.render import Screen
-from cluster_cli.session import STATUS_UNHEALTHY, CommandFailed, Session, UsageError
+from cluster_cli.session import STATUS_UNHEALTHY, Session, UsageError
 
 FULL_LINES_MAX: Final = 5_000
 """How many groups and problems ``--full`` requests."""
@@ -65,7 +65,5 @@ def of_group(session: Session, name: str) -> Screen:
 
 def health(session: Session, request: Query[R]) -> R:
     """Query the health. Raises CommandFailed if the node's release does not report it."""
-    if session.call(api.cluster.version()).get("level_max", 0) < 2:
-        message = "The answering node runs an earlier release, which does not report health"
-        raise CommandFailed(50, f"{message}; use 'cluster group list' and 'cluster node list'.", "not-supported")
+    session.require_level_2_release("Use 'cluster group list' and 'cluster node list' instead.")
     return session.client.send(request)

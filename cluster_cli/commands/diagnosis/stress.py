@@ -23,15 +23,10 @@ from cluster_cli.commands.kinds import (
 )
 from cluster_cli.commands.services.moving import online_dependents
 from cluster_cli.output import render
-from cluster_cli.output.render import Column, Screen, Table
+from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
 STEP_TIMEOUT_S: Final = 300
-REPORT: Final = Table(
-    columns=tuple(
-        Column(header=h, width=w) for h, w in (("Group", 20), ("Step", 30), ("Times", 5), ("Median", 9), ("Longest", 9))
-    )
-)
 
 
 @change("stress", local=True)
@@ -69,7 +64,7 @@ def stress(session: Session, names: Sequence[str], seconds: int | None) -> Scree
     rows = [(*key, len(s), f"{statistics.median(s):.2f} s", f"{max(s):.2f} s") for key, s in took.items()]
     data = {"steps": [{"group": g, "step": step, "seconds": s} for (g, step), s in took.items()], "trouble": problem}
     text = render.titled(
-        problem or "Everything recovered every time, and is back on its original node.", REPORT.lines(rows)
+        problem or "Everything recovered every time, and is back on its original node.", render.STRESS.lines(rows)
     )
     return Screen(text=text, data=data, status=STATUS_RESOURCE_FAILED if problem else 0)
 

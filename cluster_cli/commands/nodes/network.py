@@ -54,7 +54,7 @@ def show(session: Session, network: str) -> Screen:
 def rename(session: Session, network: str, new_name: str) -> Screen:
     """Rename a network."""
     session.change(api.network.rename(network, new_name))
-    return tables.screen(session, "network", session.call(api.network.status(new_name)))
+    return common.table(session, "network", new_name)
 
 
 properties.declare("network", "network", NETWORK)

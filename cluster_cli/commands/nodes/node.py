@@ -30,7 +30,6 @@ from cluster_cli.session import CommandFailed, Session, UsageError, WaitState
 
 DRAIN_S = 20.0
 PROBLEMS_MAX = 10
-ATTRIBUTE_WIDTHS = {"node": 15, "lifetime": 10, "name": 30, "value": 20}
 START_COMMAND = "clussvc run"
 WAIT_FOR_MONITORS_S = 10.0
 """How long a clean-up waits by default for resource monitors to exit."""
@@ -72,7 +71,7 @@ def show(session: Session, node: str) -> Screen:
 
 def status(session: Session, name: str | None) -> Screen:
     """Show the status table."""
-    screen = _table(session, name)
+    screen = common.table(session, "node", name)
     for node in screen.data:
         for shortcoming in node.get("shortcomings", ()):
             session.note(f"On node {node['name']} {shortcoming}.")
@@ -89,10 +88,6 @@ def status(session: Session, name: str | None) -> Screen:
 def name_or_local(session: Session, name: str | None) -> str:
     """Return the given node name, or else that of the answering node."""
     return name or str(session.call(api.node.local())["name"])
-
-
-def _table(session: Session, name: str | None) -> Screen:
-    return tables.screen(session, "node", session.call(api.node.status(name)))
 
 
 @change("node add", local=True)
@@ -123,7 +118,7 @@ def pause(session: Session, node: str | None) -> Screen:
     name = name_or_local(session, node)
     session.progress(f"Pausing node '{name}'...\n")
     session.change(api.node.pause(name))
-    return _table(session, name)
+    return common.table(session, "node", name)
 
 
 @change("node drain")
@@ -146,7 +141,7 @@ def drain(session: Session, node: str | None) -> Screen:
     else:
         session.change(api.node.drain(name))
     outcome = _drain_outcome(session, name, plan, session.timeout_s) if session.waits else (WaitState.DONE, "")
-    screen = common.with_outcome(*outcome, _table(session, name))
+    screen = common.with_outcome(*outcome, common.table(session, "node", name))
     if not session.linux or session.json or not plan["moves"]:
         return screen
     if not session.waits or session.timeout_s == 0:
@@ -191,7 +186,7 @@ def resume(session: Session, node: str | None) -> Screen:
         # At those levels, a group that is still leaving would not come back.
         common.wait_for_outcome(session, "node drain", name, session.limit_s(DRAIN_S))
     session.change(api.node.resume(name))
-    return _table(session, name)
+    return common.table(session, "node", name)
 
 
 @change("node stop")
@@ -235,7 +230,6 @@ def restart(session: Session, node: str | None) -> Screen:
 @_NAME
 def start(session: Session, node: str | None) -> Screen:
     """Start the cluster service. Run this on that machine."""
-    name = node
     here = {socket.gethostname().casefold(), socket.gethostname().split(".")[0].casefold()}
     try:
         running = str(session.call(api.node.local())["name"])
@@ -243,12 +237,12 @@ def start(session: Session, node: str | None) -> Screen:
         if problem.code != "service-not-running":
             raise
         running = ""
-    if running and (name is None or name.casefold() == running.casefold()):
+    if running and (node is None or node.casefold() == running.casefold()):
         raise CommandFailed(5061, f"The cluster service on node '{running}' is already running.", "node-already-up")
-    if running or (name is not None and name.casefold() not in here):
+    if running or (node is not None and node.casefold() not in here):
         raise CommandFailed(
             5050,
-            f"The cluster service of node '{name}' can only be started on that machine:"
+            f"The cluster service of node '{node}' can only be started on that machine:"
             f" run 'systemctl start clussvc' or '{START_COMMAND}' there.",
             "start-elsewhere",
         )
@@ -267,7 +261,7 @@ def start(session: Session, node: str | None) -> Screen:
         return (WaitState.DONE if up else WaitState.PENDING), f"Node '{local['name']}' is {local['state']}."
 
     progress, reason = common.poll_for_outcome(session, poll, session.limit_s())
-    return common.with_outcome(progress, reason, _table(session, None))
+    return common.with_outcome(progress, reason, common.table(session, "node", None))
 
 
 def start_local_service(session: Session) -> None:
@@ -323,10 +317,7 @@ def attributes(session: Session, node: str | None) -> Screen:
     """List the attributes that administrators and OCF agents have set."""
     session.require_level_2_release()
     rows = session.call(api.node.attributes(node))
-    table = render.Table(
-        columns=tuple(render.Column(header=key.capitalize(), width=width) for key, width in ATTRIBUTE_WIDTHS.items())
-    )
-    lines = table.lines([[str(row.get(key)) for key in ATTRIBUTE_WIDTHS] for row in rows])
+    lines = render.ATTRIBUTES.lines((row["node"], row["lifetime"], row["name"], row["value"]) for row in rows)
     return Screen(text="\n".join(lines) if rows else "No attributes are set.", data=rows)
 
 
@@ -365,7 +356,7 @@ def fence(session: Session, node: str) -> Screen:
     session.require_force(f"Node '{node}' would be powered off at once, without moving its groups first.")
     session.progress(f"Fencing node '{node}'...\n")
     session.change(api.node.fence(node))
-    return _table(session, node)
+    return common.table(session, "node", node)
 
 
 @change("node confirm-down")
@@ -377,7 +368,7 @@ def confirm_down(session: Session, node: str) -> Screen:
     """
     session.require_force(f"If node '{node}' is still running, its groups would run twice and may corrupt their data.")
     session.change(api.node.confirm_down(node))
-    return _table(session, node)
+    return common.table(session, "node", node)
 
 
 @change("node clear-quarantine")
@@ -385,7 +376,7 @@ def confirm_down(session: Session, node: str) -> Screen:
 def clear_quarantine(session: Session, node: str) -> Screen:
     """Readmit a node that was quarantined for failing too often."""
     session.change(api.node.clear_quarantine(node))
-    return _table(session, node)
+    return common.table(session, "node", node)
 
 
 @query("node explain")

@@ -6,7 +6,6 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CommandRefused
-from clussvc.model.reports import needs_level
 from clussvc.model.resources.traits import DISK_KIND
 from clussvc.model.user_input import units
 from clussvc.model.voting.witness_url import is_store_url
@@ -117,8 +116,7 @@ def unset_witness(session: Session) -> Screen:
 def use_witness(session: Session, location: str, credential: str) -> None:
     """Set the witness. The location ``none`` removes it, and an empty one keeps it."""
     if credential:
-        if session.level < 2:
-            raise CommandRefused(needs_level(2, session.level))
+        session.require_level(2)
         session.change(api.cluster.set_witness_store(location, credential, session.force))
         return
     try:

@@ -42,9 +42,7 @@ def shutdown(session: Session, all_: bool = True) -> Screen:
     This needs --force. Groups that are online now start again with the cluster.
     """
     _require_all("stop", all_)
-    if not session.has_impact:
-        message = "The answering node runs an earlier release; take all groups offline and stop each node instead."
-        raise CommandFailed(50, message, "not-supported")
+    session.require_level_2_release("Take all groups offline and stop each node instead.")
     limit_s = session.limit_s()
     interruptions = _interruptions(session)
     if session.whatif:

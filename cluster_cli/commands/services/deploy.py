@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc import api
 from clussvc.api.requests import Start
 from clussvc.api.support.arguments import Assigned
-from clussvc.model.reports import needs_level
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli import commands
 from cluster_cli.commands import preview, properties, secret_values
@@ -48,7 +47,7 @@ _TIMES: Final = together(
 @option("--revision", _REVISION, "Show what this revision changed, and why it failed.")
 def history(session: Session, group: str, revision: int | None) -> Screen:
     """List the revisions of a group."""
-    _require_level(session)
+    session.require_level(LEVEL)
     rows = session.call(api.deployment.history(group))
     if revision is not None:
         return _revision_screen(session, group, rows, revision)
@@ -106,7 +105,7 @@ def apply(session: Session, file: str, min_healthy_s: int | None, ready_timeout_
     from cluster_cli.inputs import documents
 
     document = documents.read(file)
-    _require_level(session)
+    session.require_level(LEVEL)
     return _deploy(session, api.deployment.apply(document, min_healthy_s, ready_timeout_s))
 
 
@@ -130,7 +129,7 @@ def set_(
     """
     if not (settings or secret_files):
         raise UsageError("Give at least one NAME=VALUE.")
-    _require_level(session)
+    session.require_level(LEVEL)
     row = session.call(api.resource.status(resource))[0]
     values = properties.of_new_object(
         "resource", settings, secret, secret_files, lambda: properties.quantities_of_type(session, row["type"])
@@ -152,14 +151,8 @@ def rollback(
     session: Session, group: str, revision: int | None, min_healthy_s: int | None, ready_timeout_s: int | None
 ) -> Screen:
     """Deploy an earlier revision of a group."""
-    _require_level(session)
+    session.require_level(LEVEL)
     return _deploy(session, api.deployment.roll_back(group, revision, min_healthy_s, ready_timeout_s))
-
-
-def _require_level(session: Session) -> None:
-    if (level := session.level) < LEVEL:
-        refusal = needs_level(LEVEL, level)
-        raise CommandFailed(refusal.status, refusal.message, refusal.code)
 
 
 def _deploy(session: Session, start: Start) -> Screen:

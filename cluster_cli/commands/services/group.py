@@ -53,11 +53,6 @@ def status(session: Session, name: str | None, node: str | None = None) -> Scree
     return tables.screen(session, "group", groups, f"Listing status for {subject}{where}:")
 
 
-def table(session: Session, name: str) -> Screen:
-    """Show the group's row."""
-    return tables.screen(session, "group", session.call(api.group.status(name)))
-
-
 @query("group show")
 @_NAME
 def show(session: Session, group: str) -> Screen:
@@ -119,9 +114,30 @@ def delete(session: Session, group: str) -> Screen:
 
     If any of them is running, this needs --force. Data on disks is kept.
     """
-    from cluster_cli.commands.services.deletion import delete_with_resources
+    from clussvc.operations.deletion_order import dependents_first, require_no_dependents
 
-    return delete_with_resources(session, group)
+    row = common.single(session.call(api.group.status(group)))
+    name = row["name"]
+    if session.has_impact:
+        require_no_dependents(session.cluster, name)
+    resources = dependents_first(session.cluster, name)
+    in_two_steps = bool(resources and row["instances"])
+    changes = [api.resource.delete(resource) for resource in resources]
+    changes += [] if in_two_steps else [api.group.delete(name)]
+    replicas = session.call(api.group.health(name))["replica_group"] if session.has_impact else ""
+    if not session.whatif:
+        session.assess(changes)
+    session.progress(f"Deleting resource group '{name}'...")
+    if in_two_steps and not session.whatif:
+        commands.operation.complete(session, api.group.delete_with_resources(name))
+    else:
+        session.change_many(changes)
+    if replicas:
+        session.note(f"The replicas remain until you also delete group '{replicas}'.")
+    if in_two_steps and session.whatif:
+        session.note(f"Group '{name}' itself would be deleted once its instances have stopped.")
+    members = f" with its resources: {', '.join(resources)}" if resources else ""
+    return Screen(text=f"Deleted group '{name}'{members}.", data={"group": name, "resources": resources})
 
 
 def delete_empty(session: Session, group: str) -> Screen:
@@ -152,14 +168,14 @@ def start(session: Session, group: str | None, all_: bool, node: str | None, on:
     name = _one_or_all(group, all_)
     if name is None and not on:
         return _all(session, "online", node)
-    name = _instance(session, name or "*", node)
+    name = common.instance(session, "group", name or "*", node)
     limit_s = session.limit_s(ONLINE_WAIT_S)
     session.progress(f"Bringing resource group '{name}' online{f' on node {on!r}' if on else ''}...\n")
     session.change(api.group.online(name, on))
     if session.waits and on:
         screen = _wait_until_online(session, name, limit_s, target=on, source=None)
     else:
-        screen = common.wait_and_show(session, "group online", name, lambda: table(session, name), limit_s)
+        screen = common.wait_and_show(session, "group online", name, limit_s)
     return common.after_start(session, [name], screen)
 
 
@@ -172,11 +188,10 @@ def stop(session: Session, group: str | None, all_: bool, node: str | None) -> S
     name = _one_or_all(group, all_)
     if name is None:
         return _all(session, "offline", node)
-    name = _instance(session, name, node)
+    name = common.instance(session, "group", name, node)
     session.progress(f"Taking resource group '{name}' offline...\n")
     session.change(api.group.offline(name))
-    limit_s = session.limit_s(ONLINE_WAIT_S)
-    return common.wait_and_show(session, "group offline", name, lambda: table(session, name), limit_s)
+    return common.wait_and_show(session, "group offline", name, session.limit_s(ONLINE_WAIT_S))
 
 
 def _one_or_all(name: str | None, all_: bool) -> str | None:
@@ -185,21 +200,17 @@ def _one_or_all(name: str | None, all_: bool) -> str | None:
     return None if name == "*" else name
 
 
-def _instance(session: Session, group: str, node: str | None) -> str:
-    return session.call(api.group.instance(group, node)) if node else group
-
-
 def _all(session: Session, state: str, node: str | None) -> Screen:
     """Start or stop all non-empty groups, or those on one node, in as few log entries as possible."""
     groups = [group for group in session.call(api.group.status(None, node)) if group["resources"]]
-    names = [_instance(session, group["name"], node if group["instances"] else None) for group in groups]
+    names = [common.instance(session, "group", row["name"], node if row["instances"] else None) for row in groups]
     verb = "Bringing" if state == "online" else "Taking"
     session.progress(f"{verb} {len(names)} resource group{'' if len(names) == 1 else 's'} {state}...\n")
     session.change_many([api.group.online(name) if state == "online" else api.group.offline(name) for name in names])
     if not names:
         return status(session, None, node)
-    limit_s = session.limit_s(ONLINE_WAIT_S)
-    return common.wait_and_show(session, f"group {state}", names, lambda: status(session, None, node), limit_s)
+    outcome = common.wait_for_outcome(session, f"group {state}", names, session.limit_s(ONLINE_WAIT_S))
+    return common.with_outcome(*outcome, status(session, None, node))
 
 
 @change("group restart")
@@ -210,7 +221,7 @@ def restart(session: Session, group: str, node: str | None = None) -> Screen:
 
     The instances of a parallel group restart one at a time.
     """
-    return commands.restart.restart(session, "group", group, node, lambda: table(session, group))
+    return commands.restart.restart(session, "group", group, node)
 
 
 @change("group move")
@@ -219,13 +230,13 @@ def restart(session: Session, group: str, node: str | None = None) -> Screen:
 @option("--from", NODE, "Move the instance of a parallel group that is on this node.", "source")
 def move(session: Session, group: str, node: str | None, source: str | None) -> Screen:
     """Move a group to a node, or to the best available one."""
-    name, limit_s = _instance(session, group, source), session.limit_s(MOVE_WAIT_S)
+    name, limit_s = common.instance(session, "group", group, source), session.limit_s(MOVE_WAIT_S)
     session.progress(f"Moving resource group '{name}'{f' to node {node!r}' if node else ''}...\n")
     left = common.single(session.call(api.group.status(name)))["node"] if session.waits and not node else None
     session.change(api.group.move(name, node or moving.ready_target(session, name)))
     if session.waits:
         return _wait_until_online(session, name, limit_s, target=node, source=left)
-    return common.wait_and_show(session, "group move", name, lambda: table(session, name), limit_s)
+    return common.wait_and_show(session, "group move", name, limit_s)
 
 
 def _wait_until_online(
@@ -233,7 +244,7 @@ def _wait_until_online(
 ) -> Screen:
     """Wait for a start or a move. It has failed if the group ends on another node than ``target``, or on ``source``."""
     progress, reason = moving.wait_until_online(session, [name], limit_s)
-    screen = table(session, name)
+    screen = common.table(session, "group", name)
     if progress is WaitState.DONE and not screen.data[0]["instances"]:
         node = common.single(session.call(api.node.status(target)))["name"] if target else None
         reason = moving.misplaced(screen.data[0], target=node, source=source)
@@ -325,7 +336,7 @@ def name_on(session: Session, name: str, node: str) -> str:
     """Return the name of the group, or of its instance, on the node. Raises CommandFailed if it is elsewhere."""
     group = common.single(session.call(api.group.status(name)))
     if group["instances"]:
-        return _instance(session, name, node)
+        return common.instance(session, "group", name, node)
     if not session.call(api.group.status(name, node)):
         problem = f"Group '{group['name']}' is on {group['node']}, not on {node}; nothing was done"
         raise CommandFailed(5015, f"{problem}. Leave the node out to stop it there.", "not-owner")

@@ -25,7 +25,7 @@ def empty(session: Session, name: str, node: str | None, values: Values) -> Scre
     session.progress(f"Creating resource group '{name}'...\n")
     session.change_all([api.group.create(name, node), *_properties(name, values)])
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
-    return tables.screen(session, "group", session.call(api.group.status(name)))
+    return common.table(session, "group", name)
 
 
 def from_template(

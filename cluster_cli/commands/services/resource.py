@@ -192,7 +192,7 @@ def create_with(session: Session, name: str, group: str, type_: str, values: Val
     values = secret_values.for_new_object(session, values, type_)
     session.progress(f"Creating resource '{name}'...\n")
     session.change(api.resource.create(name, type_, group, separate, [*values.common], [*values.private]))
-    return _table(session, name)
+    return common.table(session, "resource", name)
 
 
 @change("resource delete")
@@ -210,7 +210,7 @@ def delete(session: Session, resource: str) -> Screen:
 def rename(session: Session, resource: str, new_name: str) -> Screen:
     """Rename a resource."""
     session.change(api.resource.rename(resource, new_name))
-    return _table(session, new_name)
+    return common.table(session, "resource", new_name)
 
 
 @change("resource start")
@@ -218,10 +218,10 @@ def rename(session: Session, resource: str, new_name: str) -> Screen:
 @_INSTANCE
 def start(session: Session, resource: str, node: str | None) -> Screen:
     """Bring a resource online, after its dependencies."""
-    name = _instance(session, resource, node)
+    name = common.instance(session, "resource", resource, node)
     session.progress(f"Bringing resource '{name}' online...\n")
     session.change(api.resource.online(name))
-    screen = _wait(session, "resource online", name)
+    screen = common.wait_and_show(session, "resource online", name, session.limit_s(WAIT_S))
     return common.after_start(session, [row["group"] for row in screen.data], screen)
 
 
@@ -230,10 +230,10 @@ def start(session: Session, resource: str, node: str | None) -> Screen:
 @_INSTANCE
 def stop(session: Session, resource: str, node: str | None) -> Screen:
     """Take a resource offline, after its dependents."""
-    name = _instance(session, resource, node)
+    name = common.instance(session, "resource", resource, node)
     session.progress(f"Taking resource '{name}' offline...\n")
     session.change(api.resource.offline(name))
-    return _wait(session, "resource offline", name)
+    return common.wait_and_show(session, "resource offline", name, session.limit_s(WAIT_S))
 
 
 @change("resource disable")
@@ -244,7 +244,7 @@ def disable(session: Session, resource: str) -> Screen:
     session.refuse_unconfirmed_risks()
     session.progress(f"Disabling resource '{resource}'...\n")
     session.change(api.resource.disable(resource))
-    return _wait(session, "resource offline", resource)
+    return common.wait_and_show(session, "resource offline", resource, session.limit_s(WAIT_S))
 
 
 @change("resource enable")
@@ -253,7 +253,7 @@ def enable(session: Session, resource: str) -> Screen:
     """Allow a disabled resource to start again. This does not start it."""
     session.require_level_2_release()
     session.change(api.resource.enable(resource))
-    screen = _table(session, resource)
+    screen = common.table(session, "resource", resource)
     if not screen.data[0]["persistent"]:
         start_group = Suggestion("group start", screen.data[0]["group"])
         session.advise(Message("It is still offline. Start it with its group: {command}", command=start_group))
@@ -265,7 +265,7 @@ def enable(session: Session, resource: str) -> Screen:
 @_INSTANCE
 def restart(session: Session, resource: str, node: str | None = None) -> Screen:
     """Stop a resource and its dependents, and start them again."""
-    return commands.restart.restart(session, "resource", resource, node, lambda: _table(session, resource))
+    return commands.restart.restart(session, "resource", resource, node)
 
 
 @change("resource reload")
@@ -277,7 +277,7 @@ def reload(session: Session, resource: str) -> Screen:
     """
     session.progress(f"Reloading resource '{resource}'...\n")
     session.change(api.resource.reload(resource))
-    return _wait(session, "resource reload", resource)
+    return common.wait_and_show(session, "resource reload", resource, session.limit_s(WAIT_S))
 
 
 @change("resource add-file")
@@ -492,10 +492,10 @@ def remove_checkpoint(session: Session, resource: str, path: Sequence[str], encr
 @_INSTANCE
 def fail(session: Session, resource: str, node: str | None) -> Screen:
     """Mark a resource as failed, to test its restart policy."""
-    name = _instance(session, resource, node)
+    name = common.instance(session, "resource", resource, node)
     session.progress(f"Failing resource '{name}'...\n")
     session.change(api.resource.fail(name))
-    return _table(session, name)
+    return common.table(session, "resource", name)
 
 
 @change("resource clear-failures")
@@ -588,15 +588,3 @@ def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str]
 def explain(session: Session, resource: str, **options: Any) -> Screen:
     """Explain a resource's state."""
     return commands.insight.explain_object(session, "resource", resource, **options)
-
-
-def _instance(session: Session, name: str, node: str | None) -> str:
-    return session.call(api.resource.instance(name, node)) if node else name
-
-
-def _wait(session: Session, operation: str, name: str) -> Screen:
-    return common.wait_and_show(session, operation, name, lambda: _table(session, name), session.limit_s(WAIT_S))
-
-
-def _table(session: Session, name: str) -> Screen:
-    return tables.screen(session, "resource", session.call(api.resource.status(name)))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Final
 
 from clussvc import api
@@ -12,7 +11,7 @@ from cluster_cli import commands
 from cluster_cli.commands import common
 from cluster_cli.commands.services import moving
 from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import Session
 
 WAIT_S: Final = 20.0
 """How long the restart of a failover group is awaited by default."""
@@ -20,23 +19,20 @@ STEP_S: Final = 300.0
 """How long each step of a rolling restart may take, unless the user waits longer."""
 
 
-def restart(session: Session, kind: str, name: str, node: str | None, table: Callable[[], Screen]) -> Screen:
-    """Restart the ``group`` or ``resource``, or its instance on a node, and then show the table."""
-    if not session.has_impact:
-        message = "The answering node runs an earlier release, which cannot restart; stop and start it instead."
-        raise CommandFailed(50, message, "not-supported")
+def restart(session: Session, kind: str, name: str, node: str | None) -> Screen:
+    """Restart the ``group`` or ``resource``, or its instance on a node, and then show its row."""
+    session.require_level_2_release("It cannot restart; stop and start it instead.")
     is_group = kind == "group"
-    if node:
-        name = session.call((api.group.instance if is_group else api.resource.instance)(name, node))
+    shown, name = name, common.instance(session, kind, name, node)
     row = common.single(session.call(Owner.of(kind, name).status()))
     group = row["name" if is_group else "group"]
     if session.call(api.group.restart_steps(group)):
         limit_s = session.limit_s(STEP_S)
         start = api.group.rolling_restart if is_group else api.resource.rolling_restart
         step_s = None if limit_s is None else max(limit_s, STEP_S) if session.level >= 3 else limit_s
-        return commands.operation.perform(session, start(name, step_s), lambda _: table())
+        return commands.operation.perform(session, start(name, step_s), lambda _: common.table(session, kind, shown))
     session.progress(f"Restarting {kind} '{name}'...\n")
     dependents = moving.online_dependents(session, [group])
     session.change(api.group.restart(name) if is_group else api.resource.restart(name))
     outcome = waits.wait_until_restarted(session.cluster, group, row["node"], dependents, session.limit_s(WAIT_S))
-    return common.after_start(session, [group], common.with_outcome(*outcome, table()))
+    return common.after_start(session, [group], common.with_outcome(*outcome, common.table(session, kind, shown)))

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from clussvc.model.levels import LEVEL_MAX
-from cluster_cli.importers.pacemaker.agent_state import drop_agent_state
 from cluster_cli.importers.pacemaker.capacity import translate_capacity, translate_priorities
 from cluster_cli.importers.pacemaker.cib import read_cib
 from cluster_cli.importers.pacemaker.constraints import read_constraints
@@ -20,7 +19,7 @@ from cluster_cli.importers.pacemaker.grouping import form_groups
 from cluster_cli.importers.pacemaker.leftovers import report_leftovers
 from cluster_cli.importers.pacemaker.levels import restrict_to_level
 from cluster_cli.importers.pacemaker.locations import translate_locations
-from cluster_cli.importers.pacemaker.nodes import ban_other_nodes, translate_nodes
+from cluster_cli.importers.pacemaker.nodes import ban_other_nodes, drop_agent_state, translate_nodes
 from cluster_cli.importers.pacemaker.plan import ImportPlan
 from cluster_cli.importers.pacemaker.preferences import translate_preferences
 from cluster_cli.importers.pacemaker.resources import translate_resources

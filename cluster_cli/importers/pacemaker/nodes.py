@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
+from typing import Final
 
 from cluster_cli.importers.pacemaker.capacity import read_utilization
 from cluster_cli.importers.pacemaker.cib import Cib, flag, label
 from cluster_cli.importers.pacemaker.plan import ImportedNode, ImportPlan
+
+_STATE: Final = re.compile(
+    r"master-.+|.+-(data-status|xlog-loc|master-baseline|last-committed|bootstrap|no-grastate)"
+    r"|db2hadr_.+|rmq-node-attr-.+|lpa_\w+_lpt"
+)
+"""Promotion scores, and the replication state of pgsql, galera, db2, rabbitmq-cluster and SAPHana."""
 
 
 def translate_nodes(cib: Cib, plan: ImportPlan, cluster_nodes: Sequence[str]) -> None:
@@ -43,6 +51,14 @@ def translate_nodes(cib: Cib, plan: ImportPlan, cluster_nodes: Sequence[str]) ->
         plan.nodes = {name: ImportedNode(name=name) for name in cluster_nodes}
         if cluster_nodes:
             plan.note("nodes", "the file lists none, so all nodes of this cluster are assumed")
+
+
+def drop_agent_state(plan: ImportPlan) -> None:
+    """Leave out the attributes in which agents keep their state. Pacemaker may change them after the CIB was saved."""
+    for node in plan.nodes.values():
+        for name in [*filter(_STATE.fullmatch, node.attributes)]:
+            del node.attributes[name]
+            plan.note(f"attribute {name}", "it is an agent's state, which may be outdated, and is not imported")
 
 
 def ban_other_nodes(plan: ImportPlan) -> None:

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from clussvc import api
 from clussvc.api.requests import Change
-from clussvc.api.support.arguments import Assigned, assigned
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
-from cluster_cli.importers.plans import sections
+from cluster_cli.importers.plans import assignments, sections
 
 T = TypeVar("T")
 
@@ -217,15 +216,15 @@ class ImportPlan:
             if node.paused:
                 yield api.node.pause(node.name)
             if node.limits:
-                yield api.node.set_properties(node.name, _assigned({"Limits": node.limits}), [])
+                yield api.node.set_properties(node.name, assignments({"Limits": node.limits}), [])
             if node.attributes:
                 yield api.node.set_attributes(node.name, {**node.attributes})
         for group in sorted(self.groups, key=lambda each: not each.parallel):
             yield api.group.create(group.name, None)
             if group.parallel:
-                yield api.group.set_properties(group.name, _assigned(group.kind), [])
+                yield api.group.set_properties(group.name, assignments(group.kind), [])
             for resource in group.resources:
-                values = (_assigned(resource.common), _assigned(resource.all_private))
+                values = (assignments(resource.common), assignments(resource.all_private))
                 yield api.resource.create(resource.name, resource.type, group.name, False, *values)
             for resource in group.resources:
                 yield from (api.resource.add_dependency(resource.name, each.name) for each in resource.needs)
@@ -234,7 +233,7 @@ class ImportPlan:
                 yield api.group.set_owners(group.name, group.preferred)
         for group in self.groups:
             if group.settings or group.lists:
-                yield api.group.set_properties(group.name, _assigned(group.settings) + _assigned(group.lists), [])
+                yield api.group.set_properties(group.name, assignments(group.settings) + assignments(group.lists), [])
         yield from self.fence_changes
 
     def lines(self) -> Iterator[str]:
@@ -292,19 +291,11 @@ def _plain(resource: ImportedResource) -> dict[str, Any]:
     }
 
 
-def _text(value: str | list[str]) -> str:
-    return value if isinstance(value, str) else ",".join(value)
-
-
 def masked(values: Mapping[str, str | list[str]]) -> dict[str, str]:
     """Return the values as text, without secrets."""
-    texts = ((name, _text(value)) for name, value in values.items())
+    texts = ((name, value if isinstance(value, str) else ",".join(value)) for name, value in values.items())
     return {name: MASK if looks_secret(name, text) else masked_text(text, is_value=True) for name, text in texts}
 
 
 def _shown(values: Mapping[str, str | list[str]]) -> str:
     return " ".join(f"{name}={text}" for name, text in masked(values).items())
-
-
-def _assigned(values: Mapping[str, str | list[str]]) -> list[Assigned]:
-    return [replace(assigned(name, value), text=_text(value)) for name, value in values.items()]
