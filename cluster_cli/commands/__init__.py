@@ -126,7 +126,6 @@ if TYPE_CHECKING:
     from cluster_cli.commands.administration import backups as backups
     from cluster_cli.commands.administration import configuration as configuration
     from cluster_cli.commands.administration import importing as importing
-    from cluster_cli.commands.administration import notification as notification
     from cluster_cli.commands.administration import operation as operation
     from cluster_cli.commands.diagnosis import availability as availability
     from cluster_cli.commands.diagnosis import events as events

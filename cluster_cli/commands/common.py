@@ -15,8 +15,9 @@ from clussvc.api.support.owners import Owner
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.operations.cluster import Outcome
+from cluster_cli import commands
 from cluster_cli.commands import polling
-from cluster_cli.commands.declaration import IGNORED, argument, flag, option, together
+from cluster_cli.commands.declaration import IGNORED, argument, flag, option, query, together
 from cluster_cli.commands.kinds import (
     NODE,
     TEXT,
@@ -54,6 +55,20 @@ LOG_PARAMETERS: Final = together(
     option("--lines", LINE_COUNT, "Only the last so many lines.", "-n", "--tail"),
     option("--node", NODE, "Only the lines from this node."),
 )
+
+
+def declare_explain(kind: Word, help_: str) -> None:
+    """Declare ``explain`` for groups, resources, nodes or networks."""
+    why_not = [option("--node", NODE, "Explain why it is not on that node.")] * (kind.name in ("group", "resource"))
+
+    @query(f"{kind.name} explain")
+    @argument(kind.name, kind)
+    @EXPLAIN_OPTIONS
+    @together(*why_not)
+    def explain(session: Session, **values: Any) -> Screen:
+        return commands.insight.explain_object(session, kind.name, values.pop(kind.name), **values)
+
+    explain.__doc__ = help_
 
 
 def service_program(args: Sequence[str], *, quiet: bool = False, own_code: bool = False) -> list[str]:

@@ -143,7 +143,7 @@ RESOURCE = ObjectSpec(
             help="Maintenance mode: ignore its failures.",
             run=_maintenance,
         ),
-        action("NAME /forceleader:NODE", "resource promote"),
+        action("NAME /forceleader:NODE", "resource promote", help="Promote that node's replica; commits may be lost."),
         modifier("/yes", "Do not ask for confirmation. With /forceleader: accept the loss of data.").of(
             "forceleader",
             "delete",

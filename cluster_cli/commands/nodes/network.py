@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import (
@@ -77,12 +76,7 @@ def set_priority(session: Session, network: Sequence[str]) -> Screen:
     return priorities(session)
 
 
-@query("network explain")
-@_NAME
-@common.EXPLAIN_OPTIONS
-def explain(session: Session, network: str, **options: Any) -> Screen:
-    """Explain a network's state, and what its failure would do."""
-    return commands.insight.explain_object(session, "network", network, **options)
+common.declare_explain(NETWORK, "Explain a network's state, and what its failure would do.")
 
 
 @query("interface list")

@@ -379,9 +379,4 @@ def clear_quarantine(session: Session, node: str) -> Screen:
     return common.table(session, "node", node)
 
 
-@query("node explain")
-@_NAME
-@common.EXPLAIN_OPTIONS
-def explain(session: Session, node: str, **options: Any) -> Screen:
-    """Explain a node's state, and whether it can be shut down."""
-    return commands.insight.explain_object(session, "node", node, **options)
+common.declare_explain(NODE, "Explain a node's state, and whether it can be shut down.")

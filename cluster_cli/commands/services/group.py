@@ -323,13 +323,7 @@ def clear_failures(session: Session, group: str) -> Screen:
     return status(session, group)
 
 
-@query("group explain")
-@_NAME
-@common.EXPLAIN_OPTIONS
-@option("--node", NODE, "Explain why it is not on that node.")
-def explain(session: Session, group: str, **options: Any) -> Screen:
-    """Explain a group's state and why it is on its node."""
-    return commands.insight.explain_object(session, "group", group, **options)
+common.declare_explain(GROUP, "Explain a group's state and why it is on its node.")
 
 
 def name_on(session: Session, name: str, node: str) -> str:

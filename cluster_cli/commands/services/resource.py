@@ -581,10 +581,4 @@ def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str]
     ) + (f" The replica on {best['node']} has more." if best["fitness"] > chosen["fitness"] else "")
 
 
-@query("resource explain")
-@_NAME
-@common.EXPLAIN_OPTIONS
-@option("--node", NODE, "Explain why it is not on that node.")
-def explain(session: Session, resource: str, **options: Any) -> Screen:
-    """Explain a resource's state."""
-    return commands.insight.explain_object(session, "resource", resource, **options)
+common.declare_explain(RESOURCE, "Explain a resource's state.")
