@@ -10,14 +10,7 @@ from clussvc.api.support.roles import Role
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import CapacityRow
-    from clussvc.api.results.objects import (
-        DrainPlan,
-        NodeAttribute,
-        NodeRow,
-        NodeSamples,
-        PropertyRow,
-        StuckGroup,
-    )
+    from clussvc.api.results.objects import DrainPlan, NodeAttribute, NodeRow, NodeSamples, PropertyRow, StuckGroup
     from clussvc.api.results.operations import OperationRow
 
 OBJECT: Final = ApiObject("Node")

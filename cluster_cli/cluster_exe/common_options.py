@@ -6,16 +6,7 @@ from typing import Final
 
 from cluster_cli import commands
 from cluster_cli.cluster_exe import properties
-from cluster_cli.cluster_exe.spec import (
-    ANY_ACTION,
-    ANY_CHANGE,
-    Invocation,
-    OptionSpec,
-    Run,
-    action,
-    modifier,
-    query,
-)
+from cluster_cli.cluster_exe.spec import ANY_ACTION, ANY_CHANGE, Invocation, OptionSpec, Run, action, modifier, query
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError, amount_of
 

@@ -18,23 +18,10 @@ from clussvc.operations.cluster import Outcome
 from cluster_cli import commands
 from cluster_cli.commands import polling
 from cluster_cli.commands.declaration import IGNORED, argument, flag, option, query, together
-from cluster_cli.commands.kinds import (
-    NODE,
-    TEXT,
-    TIME,
-    Number,
-    Word,
-)
+from cluster_cli.commands.kinds import NODE, TEXT, TIME, Number, Word
 from cluster_cli.output import tables
 from cluster_cli.output.render import Screen
-from cluster_cli.session import (
-    STATUS_PENDING,
-    STATUS_RESOURCE_FAILED,
-    CommandFailed,
-    Session,
-    UsageError,
-    WaitState,
-)
+from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, UsageError, WaitState
 
 SETTLE_S: Final = 12.0
 """Enough for two runs that are too short to prove a program."""

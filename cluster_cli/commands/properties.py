@@ -17,12 +17,7 @@ from clussvc.model.user_input.programs import split_entry
 from cluster_cli import commands
 from cluster_cli.commands import secret_values
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together
-from cluster_cli.commands.kinds import (
-    PROPERTY,
-    SETTING,
-    LocalFile,
-    Word,
-)
+from cluster_cli.commands.kinds import PROPERTY, SETTING, LocalFile, Word
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.inputs.lists import joined
 from cluster_cli.output import tables, terminal

@@ -16,12 +16,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import (
-    FILE,
-    TEXT,
-    Choice,
-    Word,
-)
+from cluster_cli.commands.kinds import FILE, TEXT, Choice, Word
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState

@@ -14,23 +14,11 @@ from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import (
-    FILE,
-    GROUP,
-    NODE,
-    TIME,
-    Word,
-)
+from cluster_cli.commands.kinds import FILE, GROUP, NODE, TIME, Word
 from cluster_cli.inputs import history_time
 from cluster_cli.output import impact, render
 from cluster_cli.output.render import Screen
-from cluster_cli.session import (
-    STATUS_CANCELLED,
-    STATUS_PENDING,
-    CommandFailed,
-    Session,
-    UsageError,
-)
+from cluster_cli.session import STATUS_CANCELLED, STATUS_PENDING, CommandFailed, Session, UsageError
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""

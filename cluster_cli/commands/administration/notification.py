@@ -10,9 +10,7 @@ from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from cluster_cli.commands import properties
 from cluster_cli.commands.declaration import argument, change, query
-from cluster_cli.commands.kinds import (
-    PROPERTY,
-)
+from cluster_cli.commands.kinds import PROPERTY
 from cluster_cli.output import render, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session

@@ -13,10 +13,7 @@ from clussvc.admin.operations import client
 from clussvc.api.requests import Change, Start
 from clussvc.model.errors import ClusterError
 from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import (
-    SECONDS,
-    Number,
-)
+from cluster_cli.commands.kinds import SECONDS, Number
 from cluster_cli.output import render, tables, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session

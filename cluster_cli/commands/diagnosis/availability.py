@@ -12,9 +12,7 @@ from clussvc import api
 from clussvc.model.service_log.lines import format_duration, format_time
 from cluster_cli.commands.declaration import argument, query
 from cluster_cli.commands.diagnosis import events
-from cluster_cli.commands.kinds import (
-    GROUP,
-)
+from cluster_cli.commands.kinds import GROUP
 from cluster_cli.output import render
 from cluster_cli.output.render import Column, Screen, Table
 from cluster_cli.session import Session

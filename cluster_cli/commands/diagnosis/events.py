@@ -15,11 +15,7 @@ from clussvc.compat import answers
 from clussvc.model.records import Selection
 from clussvc.model.user_input import units
 from cluster_cli.commands.declaration import flag, option, query, together
-from cluster_cli.commands.kinds import (
-    TIME,
-    Number,
-    Word,
-)
+from cluster_cli.commands.kinds import TIME, Number, Word
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError

@@ -10,12 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, flag, option, query
-from cluster_cli.commands.kinds import (
-    NODE,
-    TEXT,
-    Amount,
-    Word,
-)
+from cluster_cli.commands.kinds import NODE, TEXT, Amount, Word
 from cluster_cli.commands.preview import describe_consequences, paragraphs
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError

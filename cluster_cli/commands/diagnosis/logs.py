@@ -24,14 +24,7 @@ from clussvc.model.service_log.tracing import COMPONENTS
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, flag, option, query, together
 from cluster_cli.commands.diagnosis import validate
-from cluster_cli.commands.kinds import (
-    FILE,
-    NODE,
-    SECONDS,
-    Amount,
-    Choice,
-    Word,
-)
+from cluster_cli.commands.kinds import FILE, NODE, SECONDS, Amount, Choice, Word
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen

@@ -10,9 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Query, R
 from cluster_cli.commands.declaration import argument, flag, query
-from cluster_cli.commands.kinds import (
-    GROUP,
-)
+from cluster_cli.commands.kinds import GROUP
 from cluster_cli.output import overview, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_UNHEALTHY, Session, UsageError

@@ -17,10 +17,7 @@ from typing import Any, Final
 
 from clussvc import api
 from cluster_cli.commands.declaration import argument, change, option
-from cluster_cli.commands.kinds import (
-    GROUP,
-    SECONDS,
-)
+from cluster_cli.commands.kinds import GROUP, SECONDS
 from cluster_cli.commands.services.moving import online_dependents
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen

@@ -12,12 +12,7 @@ from typing import Final
 from clussvc import api
 from clussvc.model.service_log.lines import format_time
 from cluster_cli.commands.declaration import argument, option, query
-from cluster_cli.commands.kinds import (
-    FILE,
-    GROUP,
-    TIME,
-    Word,
-)
+from cluster_cli.commands.kinds import FILE, GROUP, TIME, Word
 from cluster_cli.inputs import documents
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import drawings

@@ -12,9 +12,7 @@ from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate
 from clussvc.model.errors import ClusterError
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, query
-from cluster_cli.commands.kinds import (
-    TEXT,
-)
+from cluster_cli.commands.kinds import TEXT
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session

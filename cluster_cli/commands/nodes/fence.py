@@ -10,11 +10,7 @@ from clussvc import api
 from clussvc.api.support.arguments import Assigned
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import (
-    DEVICE,
-    NODE,
-    Word,
-)
+from cluster_cli.commands.kinds import DEVICE, NODE, Word
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.output import tables, terminal
 from cluster_cli.output.render import Screen

@@ -8,11 +8,7 @@ from typing import Any, Final
 from clussvc import api
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import (
-    NETWORK,
-    NODE,
-    TEXT,
-)
+from cluster_cli.commands.kinds import NETWORK, NODE, TEXT
 from cluster_cli.output import tables
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session

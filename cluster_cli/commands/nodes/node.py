@@ -17,12 +17,7 @@ from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import (
-    NODE,
-    SECONDS,
-    TEXT,
-    Word,
-)
+from cluster_cli.commands.kinds import NODE, SECONDS, TEXT, Word
 from cluster_cli.commands.services import moving
 from cluster_cli.output import render, tables
 from cluster_cli.output.render import Screen

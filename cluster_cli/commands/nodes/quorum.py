@@ -11,13 +11,7 @@ from clussvc.model.user_input import units
 from clussvc.model.voting.witness_url import is_store_url
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
-from cluster_cli.commands.kinds import (
-    FILE,
-    LOCATION,
-    Amount,
-    Choice,
-    Word,
-)
+from cluster_cli.commands.kinds import FILE, LOCATION, Amount, Choice, Word
 from cluster_cli.output import render, tables
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError, amount_of

@@ -9,11 +9,7 @@ from clussvc import api
 from clussvc.model.messages import Message, Suggestion
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, change, option, together
-from cluster_cli.commands.kinds import (
-    TEXT,
-    Amount,
-    Word,
-)
+from cluster_cli.commands.kinds import TEXT, Amount, Word
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError

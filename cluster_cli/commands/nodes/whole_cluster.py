@@ -10,9 +10,7 @@ from clussvc import api
 from clussvc.model.errors import ClusterError
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import change, flag, option
-from cluster_cli.commands.kinds import (
-    TEXT,
-)
+from cluster_cli.commands.kinds import TEXT
 from cluster_cli.commands.nodes import node
 from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import impact

@@ -13,12 +13,7 @@ from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import IGNORED, change, flag, option, together
-from cluster_cli.commands.kinds import (
-    GROUP,
-    NODE,
-    RESOURCE,
-    Amount,
-)
+from cluster_cli.commands.kinds import GROUP, NODE, RESOURCE, Amount
 from cluster_cli.commands.services import moving
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session, UsageError, WaitState

@@ -17,16 +17,7 @@ from clussvc.model.resources.failures import FAILS_ALONE, root_cause
 from cluster_cli import commands
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, flag, option, query
-from cluster_cli.commands.kinds import (
-    FILE,
-    GROUP,
-    LOCATION,
-    NODE,
-    RESOURCE,
-    TEXT,
-    TYPE,
-    Word,
-)
+from cluster_cli.commands.kinds import FILE, GROUP, LOCATION, NODE, RESOURCE, TEXT, TYPE, Word
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.output import render, tables
 from cluster_cli.output.render import Screen

@@ -13,12 +13,7 @@ from clussvc.model.aliases import display_name
 from clussvc.model.user_input import units
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import IGNORED, argument, change, flag, option, query
-from cluster_cli.commands.kinds import (
-    FILE,
-    TEMPLATE,
-    TYPE,
-    Amount,
-)
+from cluster_cli.commands.kinds import FILE, TEMPLATE, TYPE, Amount
 from cluster_cli.output import render, tables, terminal
 from cluster_cli.output.render import Screen
 from cluster_cli.session import STATUS_RESOURCE_FAILED, Session
