@@ -20,6 +20,7 @@ from clussvc.global_update.instances import possible_nodes
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import CreateGroup, CreateResource, RegisterType, ReportMissingTypes
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.states import ResourceState
 from clussvc.resources.hooks.calls import HookCall
@@ -58,6 +59,8 @@ RARE = """
     node_warnings = classmethod(lambda cls, values: [("It is odd.", "Fix it.")])
     external_log = classmethod(lambda cls, values: ("file", "/var/log/rare"))
     checker_ignores = frozenset({"Remark"})
+    reports_reload = True
+    ready_calls_api = classmethod(lambda cls, values: True)
 
     @classmethod
     def guard_starts(cls, node, started, stopped):
@@ -240,6 +243,8 @@ def test_the_hooks_of_a_package_work_like_those_of_built_in_types(tmp_path, insp
     } == needs.kernel_settings
     assert "Fix it." == answer("node_warnings", rare).verdicts[0].remedy
     assert ("file", "/var/log/rare") == answer("external_log", rare).log
+    assert inspector.has_checker(ConfigCheck(type="Rare", name="Rare 1", values={}, changed=("A",), online=True))
+    assert inspector._ready_calls_api("Rare", {}) and not inspector._ready_calls_api("Cache", {})
     assert {"Remark"} == inspector.checker_ignores("Rare")
     (tmp_path / "data").mkdir()
     inspector.guard_starts(tmp_path / "data", [cache, rare])

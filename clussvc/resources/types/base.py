@@ -92,7 +92,7 @@ class ResourceType(ABC):
     """True if ``find_running`` only queries the kernel. A built-in type then needs no process for it."""
 
     reports_reload: ClassVar[bool] = False
-    """For built-in types: ``check_config`` reports whether a change can be reloaded, so it sees every online change."""
+    """True if ``check_config`` reports whether a change can be reloaded, so it sees every online change."""
 
     ready_ignores: ClassVar[frozenset[str]] = frozenset()
     """Properties whose stored values cannot make a node unready. Subclasses do not inherit it."""
@@ -386,7 +386,10 @@ class ResourceType(ABC):
 
     @classmethod
     def ready_calls_api(cls, values: Mapping[str, PropertyValue]) -> bool:
-        """Return whether ``ready`` waits for a remote service. A built-in type then gets more time."""
+        """Return whether ``ready`` waits for a remote service, and so needs more time.
+
+        The type of a package gets that time for all resources if it defines this method.
+        """
         return False
 
     @classmethod

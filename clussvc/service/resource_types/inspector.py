@@ -217,7 +217,8 @@ class TypeInspector:
     def has_checker(self, check: ConfigCheck) -> bool:
         """Return whether the type may have a configuration checker for these values; True if this node cannot tell."""
         built_in = built_in_type(check.type)
-        if built_in is not None and built_in.reports_reload and check.changes_running:
+        reports_reload = built_in.reports_reload if built_in else self.packages.defines(check.type, "reports_reload")
+        if reports_reload and check.changes_running:
             return True
         if (trusted := self._trusted(check.type)) is not None:
             return not trusted.skips_config_check(check) and has_checker(trusted, check.values)
@@ -244,10 +245,15 @@ class TypeInspector:
         cloud = {
             at: self._ready([(name, values)], CLOUD_READY_TIMEOUT_S)[0]
             for at, (name, values) in enumerate(questions)
-            if (trusted := self._trusted(name)) and trusted.ready_calls_api(values)
+            if self._ready_calls_api(name, values)
         }
         others = iter(self._ready([each for at, each in enumerate(questions) if at not in cloud], READY_TIMEOUT_S))
         return [cloud[at] if at in cloud else next(others) for at in range(len(questions))]
+
+    def _ready_calls_api(self, type_name: str, values: Mapping[str, PropertyValue]) -> bool:
+        if (built_in := built_in_type(type_name)) is not None:
+            return built_in.ready_calls_api(values)
+        return self.packages.defines(type_name, "ready_calls_api")
 
     def _ready(self, questions: Sequence[Question], timeout_s: float) -> list[Sequence[str]]:
         def ask(batch: Sequence[Question]) -> Any:

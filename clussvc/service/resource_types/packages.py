@@ -62,3 +62,8 @@ class Packages:
         """Return False if the type is known not to override this method."""
         known = self.current().types.get(type_name.casefold())
         return known is None or method in known.methods
+
+    def defines(self, type_name: str, member: str) -> bool:
+        """Return whether the type was last seen to override this member of the base class."""
+        known = self.inventory.types.get(type_name.casefold())
+        return known is not None and member in known.methods
