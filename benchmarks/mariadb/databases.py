@@ -146,7 +146,7 @@ class Managed(MariaDB):
         """Form the cluster, and create the database and the clients' tables."""
         self.cluster.form(self._profile)
         values = (f"address={ADDRESS}/{PREFIX}", f"folder={DIRECTORY}")
-        self.command("group", "create", GROUP, "--template", "mariadb-ha", *values)
+        self.command("group", GROUP, "/create", "/template:mariadb-ha", *values)
         self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:120")
         as_root(self.lab[1], sql.SCHEMA)
 
