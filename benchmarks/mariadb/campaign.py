@@ -21,6 +21,8 @@ from benchmarks.mariadb.faults import KINDS, ROLES, Scene, Trial
 from benchmarks.mariadb.writers import Load, Writer
 from cluster_cli.lab.lab import Lab, WaitTimeout, eventually
 
+CATCH_UP_S: Final = 20.0
+"""How long the replicas have to catch up under load. On a busy host, they may apply more slowly than clients write."""
 NEWEST: Final = "select count(*), max(number) from commits"
 CHECKSUM: Final = "checksum table commits extended"
 
@@ -96,9 +98,7 @@ class Campaign:
             if trial.role in kind.tolerable:
                 row["served"] = self._await_service(injected_s)
             row |= {"notes": scene.notes, "lasted_s": round(time.monotonic() - fault_s, 1)}
-        row |= self._recover()
-        silences = gaps([fault_s, *self._answers_s(fault_s)], fault_s, time.monotonic())
-        row["outage_s"] = round(max(length_s for _, length_s in silences), 3)
+        row |= self._recover(fault_s)
         row |= self._check(fault_s, is_recovered=row["recovery_s"] is not None)
         return row | {"took_s": round(time.monotonic() - started_s, 1), "load": round(os.getloadavg()[0], 1)}
 
@@ -126,8 +126,8 @@ class Campaign:
             return False
         return True
 
-    def _recover(self) -> Row:
-        """End all faults. Return the time until the clients are served and both replicas follow again."""
+    def _recover(self, fault_s: float) -> Row:
+        """End all faults. Return the outage, and the time until both replicas follow again."""
         repaired_s = time.monotonic()
         try:
             for node in self._lab.nodes:
@@ -136,10 +136,23 @@ class Campaign:
                     self._database.boot(node)
             is_served = self._await_service(repaired_s - checks.STABLE_S)
             assert is_served, "the clients are not served after the repair"
-            self._database.settle()
         except AssertionError as error:
-            return {"recovery_s": None, "obstacle": str(error)[:500]}
-        return {"recovery_s": round(time.monotonic() - repaired_s, 2)}
+            return {"recovery_s": None, "obstacle": str(error)[:500], **self._outage(fault_s)}
+        outage, served_s = self._outage(fault_s), time.monotonic()
+        try:
+            with self._load.paused(after_s=CATCH_UP_S):
+                self._database.settle()
+        except AssertionError as error:
+            return {"recovery_s": None, "obstacle": str(error)[:500], **outage}
+        if time.monotonic() - served_s < CATCH_UP_S:
+            outage = self._outage(fault_s)
+        else:
+            outage["load_paused"] = True
+        return {"recovery_s": round(time.monotonic() - repaired_s, 2), **outage}
+
+    def _outage(self, fault_s: float) -> Row:
+        silences = gaps([fault_s, *self._answers_s(fault_s)], fault_s, time.monotonic())
+        return {"outage_s": round(max(length_s for _, length_s in silences), 3)}
 
     def _check(self, fault_s: float, *, is_recovered: bool) -> Row:
         """Compare the servers with each other, and with all commits that were acknowledged so far."""

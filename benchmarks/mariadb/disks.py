@@ -41,7 +41,8 @@ class Disk:
         return Path(f"/proc/{self.node.holder.pid}/root{self._mount_point}")
 
     def mount(self) -> None:
-        completed = self.node.run("mount", "-o", "loop,X-mount.mkdir", str(self._image), self._mount_point)
+        # What has reached the image survives, as in a battery-backed cache. Barriers would only sync the host's disk.
+        completed = self.node.run("mount", "-o", "loop,barrier=0,X-mount.mkdir", str(self._image), self._mount_point)
         assert not completed.returncode, completed.stderr
         with contextlib.suppress(FileNotFoundError):
             (self.path / "lost+found").rmdir()

@@ -46,6 +46,8 @@ def faults(results: Row) -> str:
         f" {sum(row['lost'] for row in rows):,} of {sum(row['acknowledged'] for row in rows):,} acknowledged commits"
         " were lost."
     )
+    if pauses := sum("load_paused" in row for row in rows):
+        totals += f" The load was paused after {pauses} faults, because the replicas had not caught up."
     if resumed:
         totals += (
             f" A paused primary accepted an uncommitted insert after it resumed in {len(resumed)} cases, for up to"

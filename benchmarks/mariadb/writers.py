@@ -94,17 +94,17 @@ class Load:
         machine = lab.add_machine("writers")
         lab.plug("pw", machine, address=MACHINE_ADDRESS, mac="02:77:00:00:00:fe")
         remote = {"machine": lambda: machine, "address": address}
-        self.client = Writer(name="client", rate_hz=100, timeout_s=IMPATIENT_S, **remote)
+        self.client = Writer(name="client", rate_hz=50, timeout_s=IMPATIENT_S, **remote)
         """The writer whose commits define the outage."""
         patient = [
-            Writer(name=f"client of {size} bytes", rate_hz=25, timeout_s=PATIENT_S, payload_bytes=size, **remote)
+            Writer(name=f"client of {size} bytes", rate_hz=10, timeout_s=PATIENT_S, payload_bytes=size, **remote)
             for size in (200, 2000)
         ]
         self.commit_probes: list[Writer] = []
         self.rollback_probes: list[Writer] = []
         for node in lab.nodes:
             local = {"name": node.name, "machine": lambda node=node: node.holder, "address": node.address}
-            self.commit_probes.append(Writer(rate_hz=20, timeout_s=PATIENT_S, is_probe=True, **local))
+            self.commit_probes.append(Writer(rate_hz=10, timeout_s=PATIENT_S, is_probe=True, **local))
             self.rollback_probes.append(
                 Writer(rate_hz=20, timeout_s=IMPATIENT_S, commits=False, is_probe=True, **local)
             )
@@ -136,10 +136,13 @@ class Load:
                 loop.result()
 
     @contextlib.contextmanager
-    def paused(self) -> Iterator[None]:
-        """Begin no commit during a ``with`` block."""
-        self._running.clear()
+    def paused(self, after_s: float = 0) -> Iterator[None]:
+        """Begin no commit from ``after_s`` into a ``with`` block until its end."""
+        timer = threading.Timer(after_s, self._running.clear)
+        timer.start()
         try:
             yield
         finally:
+            timer.cancel()
+            timer.join()
             self._running.set()
