@@ -38,7 +38,7 @@ def run(make_database: Callable[[Lab], MariaDB], trials: Iterable[Trial], logs: 
                 database.settle()
                 with Load(lab, database.address).started() as load:
                     yield from _until_violation(Campaign(database, load), pending, logs)
-            except Exception:
+            except BaseException:
                 database.save_logs(logs / "aborted")
                 raise
 

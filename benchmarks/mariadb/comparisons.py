@@ -20,7 +20,6 @@ from benchmarks.mariadb.by_hand import ByHand, durability_of
 from benchmarks.mariadb.checks import Row
 from benchmarks.mariadb.databases import Managed, MariaDB, new_lab
 from benchmarks.mariadb.pacemaker import PacemakerMariaDB
-from benchmarks.support.usage import usage_of
 from clussvc.model.settings import AUTO
 from cluster_cli.lab.lab import Lab
 from tests.lab.replicated_database import Database
@@ -45,7 +44,7 @@ def _running(database: MariaDB, logs: Path) -> Iterator[MariaDB]:
         database.create()
         database.settle()
         yield database
-    except Exception:
+    except BaseException:
         database.save_logs(logs / type(database).__name__)
         raise
 
@@ -107,7 +106,14 @@ def compare_rates(databases: dict[str, MariaDB], pairs: int) -> Iterator[Row]:
 
 
 def _cpu_s(lab: Lab) -> float:
-    return sum(usage_of(node).cpu_total_s for node in lab.nodes)
+    """Return the CPU time of the nodes' processes, with that of their children that have exited."""
+    ticks = 0
+    for node in lab.nodes:
+        for pid in (node.holder.pid, *(process.pid for process in node.processes())):
+            with contextlib.suppress(OSError):
+                fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+                ticks += sum(map(int, fields[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def _turn(database: MariaDB, clients: int, commits: int) -> float:

@@ -64,7 +64,18 @@ class MariaDB(Database):
         self.data_disks = {node: Disk(node, "sql", MOUNT_POINT) for node in lab.nodes if volatile}
         cluster_disks = [Disk(node, "cluster", str(node.data)) for node in lab.nodes if volatile]
         self._disks = [*self.data_disks.values(), *cluster_disks]
+        self._running_clients: list[CommitClient] = []
         super().__init__(lab)
+
+    def client(self, on: Node | None = None) -> CommitClient:
+        self._running_clients.append(super().client(on))
+        return self._running_clients[-1]
+
+    def _repair(self, fault: str, former: Node) -> None:
+        """Stop the clients first. Their outage has been measured, and the replicas catch up sooner without them."""
+        while self._running_clients:
+            self._running_clients.pop().stop()
+        super()._repair(fault, former)
 
     def mount(self, node: Node) -> None:
         if not self._disks:
