@@ -140,14 +140,14 @@ def check_parameters(
     return None
 
 
-def check_verification(known: AgentParameters, device: FenceDevice, verify: bool) -> Report | None:
-    """Refuse a program that does not fence, or with ``verify`` an agent that cannot confirm that the machine is off."""
+def check_verification(known: AgentParameters, device: FenceDevice) -> Report | None:
+    """Refuse a program that does not fence, or with Verify=1 an agent that cannot confirm that the machine is off."""
     owner = f"fence device {device.name!r}"
     if device.agent.rpartition("/")[2] in NOT_FENCE_AGENTS:
         return bad_property(
             owner, "Agent", f"{device.agent} does not fence; Pacemaker uses it only as a check before another agent"
         )
-    if not verify or not known.actions or {"off", "status"} <= known.actions:
+    if not device.verify or not known.actions or {"off", "status"} <= known.actions:
         return None
     limitation = (
         "can only reset, not power off" if "off" not in known.actions else "cannot report whether a machine is off"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -28,6 +27,7 @@ from clussvc.groups.reporting.what_if import (
     project,
     readiness_warnings,
 )
+from clussvc.linux.syscalls import wall_ms
 from clussvc.membership.links.description import find_cuts
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
@@ -48,7 +48,7 @@ def consequences(
 ) -> tuple[WhatIf, Impact]:
     """Return the simulation and the impact of valid updates. ``drained`` are the nodes that they drain."""
     hypothesis = Changed(updates=tuple(updates), unreachable=_unreachable(access, before, updates))
-    compared = Comparison.of(before, project(before, hypothesis, now_ms=time.time_ns() // 1_000_000))
+    compared = Comparison.of(before, project(before, hypothesis, now_ms=wall_ms()))
     if not compared.projection.what_if.holds:
         compared = replace(compared, quorum_lost_anyway=not _causes_quorum_loss(before, hypothesis))
     after, arrivals = compared.after, compared.arrivals()
@@ -108,7 +108,7 @@ def _causes_quorum_loss(config: Config, change: Changed) -> bool:
 
     def holds(updates: tuple[Update, ...], unreachable: frozenset[NodeId]) -> bool:
         hypothesis = Changed(updates=updates, unreachable=unreachable)
-        return project(config, hypothesis, now_ms=time.time_ns() // 1_000_000).what_if.holds
+        return project(config, hypothesis, now_ms=wall_ms()).what_if.holds
 
     return any(holds((), each) and not holds(change.updates, each) for each in {change.unreachable, frozenset()})
 

@@ -9,7 +9,6 @@ individual changes and reports the first.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final, cast
@@ -31,7 +30,9 @@ from clussvc.global_update.updates import (
     SetAllOwners,
     SetResourceProperties,
     Update,
+    flattened,
 )
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -83,12 +84,7 @@ class DryRun:
     ) -> Report | None:
         """Apply the update to the copy and collect it, unless it is refused."""
         del request, author, timeout_ms
-        proposal = Proposal(
-            request=RequestId("ahead"),
-            proposer=self._access.node_id(),
-            at_ms=time.time_ns() // 1_000_000,
-            update=update,
-        )
+        proposal = Proposal(request=RequestId("ahead"), proposer=self._access.node_id(), at_ms=wall_ms(), update=update)
         applied = apply(self._config, proposal)
         if applied.refusal is None:
             self._config = replace(applied.config, recent={})
@@ -150,8 +146,7 @@ class WhatIfRun(DryRun):
 
 def single_claim_refusal(access: ClusterAccess, update: Update, notes: list[str]) -> Report | None:
     """Refuse a change outside a batch that gives an object a second claim."""
-    parts = update.updates if isinstance(update, Batch) else (update,)
-    if not any(isinstance(part, _MAY_CLAIM) for part in parts):
+    if not any(isinstance(part, _MAY_CLAIM) for part in flattened(update)):
         return None
     dry_run = DryRun(access)
     before = dry_run.config()

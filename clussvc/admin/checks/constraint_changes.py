@@ -6,24 +6,23 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from clussvc.admin.checks.type_values import changed_resources
 from clussvc.api.support.arguments import Assigned
 from clussvc.constraints.capacity import Usage
 from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
-from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.apply.entry import config_after
 from clussvc.global_update.instances import primary_resources_of
 from clussvc.global_update.updates import (
-    Batch,
-    CreateResource,
-    Proposal,
     SetGroupProperties,
     SetNodeProperties,
     SetResourceProperties,
     Update,
+    flattened,
 )
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group
-from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.ids import NodeId
 from clussvc.model.problems import Problem
 from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
@@ -43,21 +42,16 @@ def level_refusal(config: Config, update: Update) -> Report | None:
 
 
 def _sets_level_3_property(config: Config, update: Update) -> bool:
-    if isinstance(update, Batch):
-        return any(_sets_level_3_property(config, part) for part in update.updates)
-    if isinstance(update, CreateResource):
-        type_name = update.type
-    elif isinstance(update, SetResourceProperties) and update.resource in config.resources:
-        type_name = config.resources[update.resource].type
-    else:
-        return False
-    info = find_type(config, type_name)
-    given = {name.casefold() for name, value in update.private.items() if value is not None}
-    return info is not None and any(known.level >= 3 and known.name.casefold() in given for known in info.private)
+    for resource, names in changed_resources(config, update):
+        given = {name.casefold() for name in names if name in resource.private}
+        info = find_type(config, resource.type)
+        if info is not None and any(known.level >= 3 and known.name.casefold() in given for known in info.private):
+            return True
+    return False
 
 
 def _changed_properties(update: Update) -> Iterator[tuple[str, str]]:
-    for each in update.updates if isinstance(update, Batch) else (update,):
+    for each in flattened(update):
         if isinstance(each, SetGroupProperties | SetNodeProperties | SetResourceProperties):
             yield from ((_KINDS[type(each)], name.casefold()) for name in each.common)
 
@@ -66,8 +60,7 @@ def feasibility_notes(config: Config, update: Update, proposer: NodeId) -> list[
     """Warn about the groups that could start on no node because of this update."""
     if _DECIDE_FEASIBILITY.isdisjoint(name for _, name in _changed_properties(update)):
         return []
-    proposal = Proposal(request=RequestId("feasibility"), proposer=proposer, at_ms=0, update=update)
-    known, found = set(_infeasible(config)), _infeasible(apply(replace(config, recent={}), proposal).config)
+    known, found = set(_infeasible(config)), _infeasible(config_after(config, update, proposer, 0))
     return [each for each in found if each not in known][:NOTES_MAX]
 
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 from clussvc import api
 from clussvc.global_update import updates
 from clussvc.global_update.apply.operations import lock_refusal
-from clussvc.global_update.updates import Batch, DeleteGroup, DeleteResource, SetClusterProperties, Update
+from clussvc.global_update.updates import DeleteGroup, DeleteResource, SetClusterProperties, Update, flattened
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.operations import Lock, find_holder, running
@@ -42,8 +42,7 @@ def deletion_refusal(config: Config, update: Update, own_operation: int) -> Repo
     others = tuple(operation for operation in running(config.operations) if operation.number != own_operation)
     if not others:
         return None
-    parts = update.updates if isinstance(update, Batch) else (update,)
-    deletions = (part for part in parts if isinstance(part, DeleteGroup | DeleteResource))
+    deletions = (part for part in flattened(update) if isinstance(part, DeleteGroup | DeleteResource))
     locks = [lock for deletion in deletions for lock in _objects_of(config, deletion)]
     return lock_refusal(replace(config, operations=others), locks)
 
@@ -70,11 +69,8 @@ def deployment_refusal(config: Config, update: Update, own_operation: int) -> Re
 
 
 def _configured_groups(config: Config, update: Update) -> Iterator[Lock]:
-    if isinstance(update, Batch):
-        for part in update.updates:
-            yield from _configured_groups(config, part)
-    elif _configures(config, update):
-        keys = [getattr(update, name, "") for name in ("group", "resource", "id")]
+    for part in (part for part in flattened(update) if _configures(config, part)):
+        keys = [getattr(part, name, "") for name in ("group", "resource", "id")]
         keys += [config.resources[ResourceId(key)].group for key in keys if key in config.resources]
         groups = (config.groups[GroupId(key)] for key in keys if key in config.groups)
         yield from (Lock("group", config.groups[group.instance_of or group.id].name) for group in groups)
@@ -93,8 +89,7 @@ def lock_notes(config: Config, update: Update) -> list[str]:
     """Return a note if the update concerns a locked object. It is not refused: an emergency may need it."""
     if not running(config.operations):
         return []
-    parts = update.updates if isinstance(update, Batch) else (update,)
-    holder = find_holder(config.operations, (lock for part in parts for lock in _objects_of(config, part)))
+    holder = find_holder(config.operations, (lock for part in flattened(update) for lock in _objects_of(config, part)))
     if holder is None:
         return []
     operation, lock = holder

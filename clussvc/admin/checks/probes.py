@@ -11,13 +11,15 @@ from clussvc import codec
 from clussvc.compat.answers import lacks_topic
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
 from clussvc.global_update import updates
-from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.apply.entry import config_after
 from clussvc.global_update.object_values import secret_texts
+from clussvc.global_update.updates import flattened
 from clussvc.groups import probing
 from clussvc.groups.adoption import Adoption, plan_adoption
 from clussvc.groups.probing import Conflict
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Config, Group, Resource
-from clussvc.model.ids import NodeId, RequestId, ResourceId
+from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.problems import Problem, Subject
 from clussvc.model.reports import Report
@@ -39,12 +41,11 @@ NodeWarnings = dict[tuple[str, str], list[str]]
 
 def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str]) -> Report | None:
     """Refuse an update that would start a service that is active outside the cluster. Warnings go to ``notes``."""
-    if not _may_start(update):
+    if not any(map(_may_start, flattened(update))):
         return None
-    before, at_ms = access.config(), time.time_ns() // 1_000_000
-    proposal = updates.Proposal(request=RequestId("probe"), proposer=access.node_id(), at_ms=at_ms, update=update)
+    before = access.config()
     # Below functional level 1 a refused batch takes partial effect, so use the result even after a refusal.
-    after = apply(replace(before, recent={}), proposal).config
+    after = config_after(before, update, access.node_id(), wall_ms())
     found, unprobed = probe_resources(access, after, probing.being_started(before, after))
     if blocking := [each for each in found if each.blocks]:
         shown = " ".join(each.text for each in blocking[:SHOWN_MAX])
@@ -60,8 +61,6 @@ def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str
 
 
 def _may_start(update: updates.Update) -> bool:
-    if isinstance(update, updates.Batch):
-        return any(map(_may_start, update.updates))
     if isinstance(update, updates.CreateResource | updates.SetResourceProperties | updates.SetGroupProperties):
         return any(name.casefold() == "persistentstate" for name in update.common)
     return isinstance(update, updates.OnlineGroup | updates.OnlineResource)

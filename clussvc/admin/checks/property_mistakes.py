@@ -11,6 +11,7 @@ from typing import Any
 
 from clussvc.admin.checks.sites import site_refusal
 from clussvc.global_update import updates
+from clussvc.global_update.updates import flattened
 from clussvc.model.config import Config, Resource
 from clussvc.model.properties import common_changes, kind_of, private_changes
 from clussvc.model.reports import Report, bad_property
@@ -22,7 +23,7 @@ from clussvc.resources.mistakes import mistakes_of
 
 def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) -> Report | None:
     """Refuse an update that sets a value that is certainly wrong. Warnings about doubtful values go to ``notes``."""
-    changes = list(_changes(config, update))
+    changes = [change for part in flattened(update) for change in _changes(config, part)]
     for before, after, names in changes:
         owner = f"{kind_of(after)} {after.name!r}"
         if needed := _cleared_required_property(config, before, after):
@@ -65,10 +66,6 @@ def _changes(config: Config, update: updates.Update) -> Iterator[tuple[PropertyO
     """Yield each changed object, before and after, with the property names. Invalid changes are left to ``apply``."""
     before: Any
     match update:
-        case updates.Batch():
-            for each in update.updates:
-                yield from _changes(config, each)
-            return
         case updates.SetClusterProperties():
             before = config
         case updates.SetNodeProperties():

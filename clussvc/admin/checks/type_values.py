@@ -20,7 +20,7 @@ from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
-from clussvc.global_update.updates import Batch, CreateResource, SetResourceProperties, Update
+from clussvc.global_update.updates import CreateResource, SetResourceProperties, Update, flattened
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
 from clussvc.groups.probing import ADOPT_RUNNING
 from clussvc.model.config import Config, Resource
@@ -52,7 +52,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
     A restore is never refused for these reasons, because the cluster has accepted its values before.
     """
     refusal = mistake_refusal(config, update, notes)
-    for resource, names in _changed_resources(config, update):
+    for resource, names in changed_resources(config, update):
         objection, remarks = (None, {}) if refusal else _objection(access, config, resource, names, notes)
         verdicts = _verdicts(access, config, resource, names, remarks, notes)
         refusals = (_as_report(resource, verdict) for verdict in verdicts if verdict.kind == "refusal")
@@ -70,7 +70,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
 
 def with_changed_values(config: Config, update: Update) -> Config:
     """Return the configuration with the private properties that the update sets on existing resources."""
-    changed = [each for each, _ in _changed_resources(config, update) if each.id in config.resources]
+    changed = [each for each, _ in changed_resources(config, update) if each.id in config.resources]
     return with_resources(config, changed) if changed else config
 
 
@@ -206,19 +206,16 @@ def _problems_on(
     return [without_secrets(each, secret_texts(desired)).rstrip(".") for each in problems]
 
 
-def _changed_resources(config: Config, update: Update) -> Iterator[tuple[Resource, tuple[str, ...]]]:
+def changed_resources(config: Config, update: Update) -> Iterator[tuple[Resource, tuple[str, ...]]]:
     """Yield each resource whose private properties are set, with its new values, and the names of those properties."""
-    if isinstance(update, Batch):
-        for each in update.updates:
-            yield from _changed_resources(config, each)
-        return
-    if isinstance(update, CreateResource):
-        resource = Resource(id=update.resource, name=update.name, type=update.type, group=update.group)
-    elif isinstance(update, SetResourceProperties) and update.private and update.resource in config.resources:
-        if [name.casefold() for name in update.private] == [ADOPT_RUNNING.casefold()]:
-            return  # Only the resource monitor reads it, so there is nothing for the type to check or reload.
-        resource = config.resources[update.resource]
-    else:
-        return
-    values = {name: value for name, value in {**resource.private, **update.private}.items() if value is not None}
-    yield replace(resource, private=values), tuple(update.private)
+    for part in flattened(update):
+        if isinstance(part, CreateResource):
+            resource = Resource(id=part.resource, name=part.name, type=part.type, group=part.group)
+        elif isinstance(part, SetResourceProperties) and part.private and part.resource in config.resources:
+            if [name.casefold() for name in part.private] == [ADOPT_RUNNING.casefold()]:
+                continue  # Only the resource monitor reads it, so there is nothing for the type to check or reload.
+            resource = config.resources[part.resource]
+        else:
+            continue
+        values = {name: value for name, value in {**resource.private, **part.private}.items() if value is not None}
+        yield replace(resource, private=values), tuple(part.private)

@@ -11,7 +11,13 @@ from collections.abc import Iterator, Sequence
 
 from clussvc.admin.deployment import revisions
 from clussvc.admin.document import BadDocument
-from clussvc.admin.document.layout import LEFT_OUT, PARAMETERS, RESOURCES, TYPE, Plain
+from clussvc.admin.document.layout import (
+    PARAMETERS,
+    TYPE,
+    Plain,
+    missing_secrets,
+    resource_entries,
+)
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.model.config import Config, Resource
 from clussvc.resources.known_types import type_of
@@ -19,7 +25,7 @@ from clussvc.resources.known_types import type_of
 
 def given_names(groups: Plain) -> dict[str, list[str]]:
     """Return the private properties of each resource that the groups define. All names are case-folded."""
-    return {name.casefold(): sorted(_given(entry)) for name, entry in _entries(groups) if TYPE in entry}
+    return {name.casefold(): sorted(_given(entry)) for name, entry in resource_entries(groups) if TYPE in entry}
 
 
 def add_removals(config: Config, groups: Plain) -> None:
@@ -44,12 +50,11 @@ def notes_of(config: Config, groups: Plain) -> Iterator[str]:
 def require_secrets(before: Config, after: Config, groups: Plain, plans: Sequence[GroupPlan]) -> None:
     """Raise BadDocument if a resource would start without a secret that an export has left out."""
     starting = {name for plan in plans for name in plan.start}
-    for name, entry in _entries(groups):
+    for name, entry in resource_entries(groups):
         resource = after.resource_named(name)
         if resource is None or resource.name not in starting:
             continue
-        present = {key.casefold() for key in resource.private}
-        if missing := [secret for secret in _left_out(entry) if secret.casefold() not in present]:
+        if missing := missing_secrets(entry, resource.private):
             creation = "" if before.resource_named(name) else "create the resource with 'cluster config apply' and "
             raise BadDocument(
                 f"resource {name!r} would start, but the file lacks its secret {', '.join(missing)}; add that under "
@@ -59,27 +64,17 @@ def require_secrets(before: Config, after: Config, groups: Plain, plans: Sequenc
 
 
 def _omissions(config: Config, groups: Plain) -> Iterator[tuple[Resource, Plain, list[str]]]:
-    for name, entry in _entries(groups):
+    for name, entry in resource_entries(groups):
         resource = config.resource_named(name)
         if resource is None or TYPE not in entry or not isinstance(entry.get(PARAMETERS) or {}, dict):
             continue
-        named = _given(entry) | {secret.casefold() for secret in _left_out(entry)}
+        named = _given(entry) | {secret.casefold() for secret in missing_secrets(entry)}
         removable = filter(type_of(config, resource).file_may_remove, sorted(resource.private))
         if omitted := [key for key in removable if key.casefold() not in named]:
             yield resource, entry, omitted
-
-
-def _entries(groups: Plain) -> Iterator[tuple[str, Plain]]:
-    for group in groups.values():
-        yield from group.get(RESOURCES, {}).items()
 
 
 def _given(entry: Plain) -> set[str]:
     parameters = entry.get(PARAMETERS)
     names = [str(name).casefold() for name in parameters] if isinstance(parameters, dict) else []
     return {*names, *(name.partition(".")[0] for name in names)}  # Environment.PORT is a part of Environment.
-
-
-def _left_out(entry: Plain) -> list[str]:
-    listed = entry.get(LEFT_OUT) or []
-    return [str(name) for name in (listed if isinstance(listed, list) else [listed])]

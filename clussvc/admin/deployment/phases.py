@@ -13,12 +13,10 @@ from clussvc.admin.deployment import comparison, omissions, revisions
 from clussvc.admin.deployment.preflight import preflight
 from clussvc.admin.deployment.target import NoSuchRevision, Target, early_changes, late_changes, target_of
 from clussvc.admin.document import BadDocument
-from clussvc.admin.handlers.base import Handler, Refused
-from clussvc.admin.many import DryRun, WhatIfRun, prepare
+from clussvc.admin.document.notes import document_notes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
+from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import redactor_of_call
-from clussvc.admin.restore.ignored_values import ignored_values
-from clussvc.admin.restore.missing_secrets import missing_secrets
-from clussvc.admin.views import dto
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.global_update.audit_trail import value_changes
@@ -26,7 +24,7 @@ from clussvc.global_update.updates import Batch, RecordRevision, Update
 from clussvc.model.config import Config, Group
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 from clussvc.model.resources.deployments import RUNNING, Revision
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
@@ -73,10 +71,9 @@ class Phases:
             notes += verdict_notes(self._handler.access, self._before, after)
             if self._source.document is not None:
                 omissions.require_secrets(self._before, after, target.groups, plans)
-                document = {"groups": target.groups}
                 notes += omissions.notes_of(self._before, target.groups)
-                notes += [*missing_secrets(self._before, document), *ignored_values(self._before, document)]
-        values = [dto.change_of(change) for change in value_changes(self._before, after, to_show=True)]
+                notes += document_notes(self._before, target.groups)
+        values = [encoded(change) for change in value_changes(self._before, after, to_show=True)]
         return {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
 
     def preflight(self, node: NodeId | None) -> Preflight:
@@ -133,11 +130,7 @@ class Phases:
 
     def _prepare(self, dry_run: DryRun, changes: list[Change], identifier: str) -> None:
         if changes:
-            batch = prepare(
-                self._handler.access, changes, identifier, self._handler.change_method, dry_run, numbered=False
-            )
-            if isinstance(batch, Report):
-                raise Refused(batch)
+            self._handler.prepare_batch(dry_run, changes, identifier)
 
     def _groups(self, config: Config) -> list[tuple[GroupPlan, Group]]:
         return [(plan, group) for plan in self._plans if (group := config.group_named(plan.name)) is not None]
@@ -167,8 +160,7 @@ class Phases:
 
 def _add(dry_run: DryRun, updates: Iterable[Update]) -> None:
     for update in [*updates]:
-        if refusal := dry_run.execute(update):
-            raise Refused(refusal)
+        raise_if_refused(dry_run.execute(update))
 
 
 @contextlib.contextmanager
@@ -176,10 +168,10 @@ def _as_refusal() -> Iterator[None]:
     try:
         yield
     except BadDocument as problem:
-        raise Refused(bad_argument("This cannot be deployed: {problem}.", problem=problem)) from problem
+        raise BadArgument("This cannot be deployed: {problem}.", problem=problem) from problem
     except ClusterError as error:
         if error.code != "too-large":
             raise
-        raise Refused(bad_argument("This cannot be deployed: {problem}.", problem=comparison.TOO_LARGE)) from error
+        raise BadArgument("This cannot be deployed: {problem}.", problem=comparison.TOO_LARGE) from error
     except NoSuchRevision as problem:
         raise Refused(Report(code="revision-not-found", status=1168, message=str(problem))) from problem

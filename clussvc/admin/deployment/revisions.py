@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from clussvc.admin.document.export import entry_of
 from clussvc.admin.document.layout import PARAMETERS, RESOURCES, WISH, Plain
-from clussvc.admin.views import dto
+from clussvc.api.requests import encoded
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.global_update.audit_trail import value_change
 from clussvc.global_update.instances import resource_instances
@@ -223,7 +223,7 @@ def history_rows(config: Config, group: Group) -> list[RevisionRow]:
                 "operation": revision.operation,
                 "restores": revision.restores,
                 "error": revision.error,
-                "changes": [dto.change_of(change) for change in _changes(base, content, secret)] if base else [],
+                "changes": [encoded(change) for change in _changes(base, content, secret)] if base else [],
             }
         )
         was_in_effect = was_in_effect or revision.took_effect  # A failed first deployment stays configured.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
@@ -97,3 +97,16 @@ def check_object(where: str, entry: object) -> None:
     """Raise BadDocument unless the entry is a mapping or empty."""
     if entry is not None and not isinstance(entry, dict):
         raise BadDocument(f"{where} {NOT_LINES}")
+
+
+def resource_entries(groups: Plain) -> Iterator[tuple[str, Plain]]:
+    """Yield the name and the entry of each resource in the section ``groups`` of a checked document."""
+    for group in groups.values():
+        yield from group.get(RESOURCES, {}).items()
+
+
+def missing_secrets(entry: Plain, present: Iterable[object] = ()) -> list[str]:
+    """Return the secrets that an export has left out of the entry, except those that are ``present``."""
+    listed, known = entry.get(LEFT_OUT) or [], {str(name).casefold() for name in present}
+    names = map(str, listed if isinstance(listed, list) else [listed])
+    return [name for name in names if name.casefold() not in known]

@@ -27,6 +27,7 @@ from clussvc.admin.document.layout import (
     Plain,
     check_object,
     checked,
+    missing_secrets,
 )
 from clussvc.admin.document.references import References, reference_changes, references_of, shared_references
 from clussvc.admin.restore.steps import property_batches, size_of
@@ -334,8 +335,7 @@ class _Planner:
 
     def _desired_state(self, object_: str, name: str, item: Group | Resource | None, entry: Plain) -> Iterator[Change]:
         """Yield the change of the desired state. A new object whose secrets were omitted stays offline."""
-        given = {name.casefold() for name in entry.get(PARAMETERS) or {}}
-        missing = {name.casefold() for name in _texts(entry.get(LEFT_OUT))} - given
+        missing = missing_secrets(entry, entry.get(PARAMETERS) or {})
         if WISH in entry and not (item is None and missing):
             blank = Group(id=GroupId(""), name=name)
             yield from self._values(object_, (name,), item or blank, {WISH: entry[WISH]}, whole=False)
@@ -381,7 +381,7 @@ class _Planner:
         common = {name: one for name, one in given.items() if _differs(shown, name, one)}
         if isinstance(item, RegisteredType) and self._prune:
             common |= dict.fromkeys(_without(entry_of(self._config, item), PARAMETERS, LEFT_OUT, *given))
-        wanted = self._private(item, private, {*map(str.casefold, _texts(entry.get(LEFT_OUT)))}, whole=whole)
+        wanted = self._private(item, private, {*map(str.casefold, missing_secrets(entry))}, whole=whole)
         decided = {name: one for name, one in wanted if _file_decides(self._config, item, name, removing=one is None)}
         return common, decided
 

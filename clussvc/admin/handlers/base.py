@@ -25,7 +25,6 @@ import contextlib
 import functools
 import inspect
 import logging
-import time
 import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -59,6 +58,7 @@ from clussvc.global_update.apply.credentials.certificates import is_revoked
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.indirect_stops import indirect_stop_notes
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model import reports
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config, Group, Network, Node, Resource
@@ -113,6 +113,20 @@ class Refused(Exception):
     def __init__(self, report: Report) -> None:
         super().__init__(report.message)
         self.report = report
+
+
+class BadArgument(Refused):
+    """Refuses a request for one of its arguments; see :func:`clussvc.model.reports.bad_argument`."""
+
+    def __init__(self, template: str, /, **fields: object) -> None:
+        super().__init__(reports.bad_argument(template, **fields))
+
+
+def raise_if_refused(result: R | Report) -> R:
+    """Return the result of a check or a conversion. Raises Refused if it is a report."""
+    if isinstance(result, Report):
+        raise Refused(result)
+    return result
 
 
 def answers(declared: QueryType[P, R]) -> Callable[[Callable[Concatenate[H, P], R]], Exposed]:
@@ -179,7 +193,7 @@ def _attempt(
         if changes:
             handler.reason = handler.checked_reason(kwargs.pop("reason", ""), args)
             if not args:
-                raise Refused(reports.bad_argument("The first argument of a change must be a request id."))
+                raise BadArgument("The first argument of a change must be a request id.")
             request, args = handler.request_id(args[0]), args[1:]
         arguments = checked_arguments(declared, args, kwargs)
         if request is not None:
@@ -239,10 +253,8 @@ def checked_arguments(declared: Declaration, args: tuple[Any, ...], kwargs: dict
         bound = _signature_of(declared.function).bind(*args, **kwargs)
     except TypeError as problem:
         unexpected = sorted(kwargs.keys() - _signature_of(declared.function).parameters.keys())
-        raise Refused(
-            reports.bad_argument(
-                "{method}: {problem}.", method=declared.name, problem=problem, unexpected_arguments=unexpected
-            )
+        raise BadArgument(
+            "{method}: {problem}.", method=declared.name, problem=problem, unexpected_arguments=unexpected
         ) from problem
     hints = argument_types(declared)
     checked = {}
@@ -254,7 +266,7 @@ def checked_arguments(declared: Declaration, args: tuple[Any, ...], kwargs: dict
             message = Message(
                 "{name}: argument {other_name}: {message}", name=declared.name, other_name=name, message=problem.message
             )
-            raise Refused(reports.bad_argument(message)) from problem
+            raise BadArgument(message) from problem
     return checked
 
 
@@ -323,6 +335,11 @@ class Handler:
         if self.caller.ends_ms and not self.caller.token and not self.in_batch:
             self._require_unexpired(len(self.config.nodes))
 
+    def require_level(self, level: int) -> None:
+        """Refuse a request that needs a higher functional level."""
+        if self.config.level < level:
+            raise Refused(reports.needs_level(level, self.config.level))
+
     def _require_valid_token(self) -> None:
         token = find_token(self.access.config().api_tokens, self.caller.token)
         if token is None:
@@ -375,22 +392,17 @@ class Handler:
     def request_id(self, given: object) -> RequestId:
         """Validate a client's request id."""
         if not isinstance(given, str) or not 8 <= len(given) <= REQUEST_ID_LENGTH_MAX or not given.isascii():
-            raise Refused(reports.bad_argument("A request id must have 8 to 64 ASCII characters."))
+            raise BadArgument("A request id must have 8 to 64 ASCII characters.")
         return RequestId(given)
 
     def bound_request_id(self, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId:
         """Return the id of a change in the Raft log. Refuses an id that was used for a different change."""
-        found = request if self.in_batch else bind_request(self.config, request, method, arguments)
-        if isinstance(found, Report):
-            raise Refused(found)
-        return found
+        return request if self.in_batch else raise_if_refused(bind_request(self.config, request, method, arguments))
 
     def checked_reason(self, given: object, arguments: object = ()) -> str:
         """Return the text of /reason, without known secrets and those among the change's ``arguments``."""
         if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
-            raise Refused(
-                reports.bad_argument("A reason must be a text of at most {limit} characters.", limit=REASON_LENGTH_MAX)
-            )
+            raise BadArgument("A reason must be a text of at most {limit} characters.", limit=REASON_LENGTH_MAX)
         if not given:
             return ""
         reason, redactor = sanitize(" ".join(given.split())), self.access.redactor()
@@ -425,7 +437,7 @@ class Handler:
             self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
             self.notes += lock_notes(self.config, proposed)
             self.notes += switchover_notes(self.config, proposed)
-            self.notes += indirect_stop_notes(self.config, proposed, time.time_ns() // 1_000_000)
+            self.notes += indirect_stop_notes(self.config, proposed, wall_ms())
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.
                 refusal = refusal or single_claim_refusal(self.access, proposed, self.notes)
                 config = self.config
@@ -449,20 +461,23 @@ class Handler:
 
         def build(identifier: str) -> Update:
             dry_run = DryRun(self.access)
-            batch = prepare(self.access, changes, identifier, self.change_method, dry_run)
-            if isinstance(batch, Report):
-                raise Refused(batch)
+            batch = self.prepare_batch(dry_run, changes, identifier, numbered=True)
             self.notes += dry_run.notes
             self.types_checked = True
             return batch
 
         return DeferredUpdate(build)
 
+    def prepare_batch(
+        self, dry_run: DryRun, changes: list[Change], identifier: str, *, numbered: bool = False
+    ) -> updates.Batch:
+        """Make the changes in a dry run; see :func:`clussvc.admin.many.prepare`. Raises Refused."""
+        batch = prepare(self.access, changes, identifier, self.change_method, dry_run, numbered=numbered)
+        return raise_if_refused(batch)
+
     def catch_up(self) -> None:
         """Wait until this node has applied every change that any node has acknowledged so far."""
-        refusal = self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS)
-        if refusal is not None:
-            raise Refused(refusal)
+        raise_if_refused(self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS))
 
     def answer(self, refusal: Report | None) -> Plain:
         """Build the answer to a change."""
@@ -522,10 +537,7 @@ class Handler:
 
     def new_name(self, kind: str, name: str) -> str:
         """Validate a new name, and return it in its stored form."""
-        found = new_name(kind, name)
-        if isinstance(found, Report):
-            raise Refused(found)
-        return found
+        return raise_if_refused(new_name(kind, name))
 
     def type_info(self, name: str) -> TypeDeclaration:
         """Return the resource type with that name or alias."""

@@ -11,7 +11,7 @@ from clussvc.admin.checks import quorum_checks, witness_choice
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.checks.tie_fencing import power_refusal
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.support.properties import common_changes_of, private_changes_of, private_rows
 from clussvc.admin.handlers.support.waiting import wait_for_operation
 from clussvc.admin.impact import checked_simulation
@@ -84,17 +84,6 @@ LINES_MAX = 1_000
 PAGE_LINES, PAGE_WAIT_MS, PAGE_POLL_MS = 50, 5_000, 100
 
 
-def _accepted(found: Update | Report) -> Update:
-    if isinstance(found, Report):
-        raise Refused(found)
-    return found
-
-
-def _check(refusal: Report | None) -> None:
-    if refusal is not None:
-        raise Refused(refusal)
-
-
 class ClusterHandler(Handler):
     """The cluster as a whole."""
 
@@ -125,18 +114,12 @@ class ClusterHandler(Handler):
         known = {each.value: each for each in Operation}
         wanted = known.get(operation)
         if wanted is None:
-            raise Refused(
-                reports.bad_argument(
-                    "Unknown operation {operation!r}; use one of {known}.",
-                    operation=operation[:40],
-                    known=Listed(known),
-                )
+            raise BadArgument(
+                "Unknown operation {operation!r}; use one of {known}.", operation=operation[:40], known=Listed(known)
             )
         if wait_ms < 0 or bool(names) == (wanted.kind in ("quorum", "cluster")):
-            raise Refused(
-                reports.bad_argument(
-                    "Give the names that {operation!r} applies to, and a wait of 0 ms or more.", operation=operation
-                )
+            raise BadArgument(
+                "Give the names that {operation!r} applies to, and a wait of 0 ms or more.", operation=operation
             )
         answer = wait_for_operation(
             self.access, lambda: self._progress(wanted, names or []), min(wait_ms, POLL_WAIT_MS_MAX)
@@ -151,9 +134,7 @@ class ClusterHandler(Handler):
     def _stops(self) -> Stops:
         config = self.config
         return {
-            "kills": [
-                {"number": each.number, "message": each.message, "objects": [*each.objects]} for each in config.kills
-            ],
+            "kills": [*map(encoded, config.kills)],
             "deleted": {
                 key: {"name": each.name, "timeout_ms": each.pending_timeout_ms} for key, each in config.deleted.items()
             },
@@ -205,13 +186,13 @@ class ClusterHandler(Handler):
     @makes(api.cluster.set_properties)
     def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
         update = updates.SetClusterProperties(common=common_changes_of(self.config, assigned, reset), quicker=True)
-        _check(quorum_checks.profile_level_refusal(self.config, update.common))
+        raise_if_refused(quorum_checks.profile_level_refusal(self.config, update.common))
         if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
-            _check(quorum_checks.timing_refusal(self.access, preview.config.timing))
+            raise_if_refused(quorum_checks.timing_refusal(self.access, preview.config.timing))
             if preview.config.fencing_required and "fencingrequired" in map(str.casefold, update.common):
                 self.notes += requirement_warnings(preview.config)
             if preview.config.fencing_tie_breaker and not self.config.fencing_tie_breaker:
-                _check(power_refusal(self.access, self.config.fence_devices.values()))
+                raise_if_refused(power_refusal(self.access, self.config.fence_devices.values()))
                 self.notes += [f"{each}." for each in tie_warnings(preview.config)]
         return update
 
@@ -219,17 +200,11 @@ class ClusterHandler(Handler):
     def set_quorum(self, kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", force: bool = False) -> Update:
         known = {each.value: each for each in QuorumKind}
         if kind and kind not in known:
-            raise Refused(
-                reports.bad_argument(
-                    "Unknown quorum type {kind!r}; use one of {known}.", kind=kind, known=Listed(known)
-                )
-            )
+            raise BadArgument("Unknown quorum type {kind!r}; use one of {known}.", kind=kind, known=Listed(known))
         present = self.config.quorum
         wanted = known[kind] if kind else QuorumKind.DISK if place else present.kind
         if place and wanted is not QuorumKind.DISK:
-            raise Refused(
-                reports.bad_argument("A {wanted} has no path; omit {option}.", wanted=wanted.value, option=Flag("path"))
-            )
+            raise BadArgument("A {wanted} has no path; omit {option}.", wanted=wanted.value, option=Flag("path"))
         same = wanted is present.kind if not place else False
         if not place and wanted is QuorumKind.DISK and same and hold_ms:
             self._check_leases(replace(present, hold_ms=max(0, hold_ms)))
@@ -250,20 +225,20 @@ class ClusterHandler(Handler):
 
     def _check_before_preparing(self, wanted: Quorum) -> None:
         """Refuse now what would otherwise be refused after the disk has been written."""
-        _check(quorum_checks.refusal_without_quorum(self.access))
+        raise_if_refused(quorum_checks.refusal_without_quorum(self.access))
         if node := quorum_checks.unreachable_node(self.access):
             reason = f"{node} is unreachable; wait until it answers or has been declared down"
             raise Refused(reports.quorum_cannot_become(self.config.quorum.kind.value, wanted.kind.value, reason))
         self._check_leases(wanted)
 
     def _check_leases(self, wanted: Quorum) -> None:
-        _check(quorum_checks.timing_refusal(self.access, wanted.timing_of(self.config.timing.profile)))
+        raise_if_refused(quorum_checks.timing_refusal(self.access, wanted.timing_of(self.config.timing.profile)))
 
     @makes(api.cluster.renew_log)
     def renew_log(self) -> Update:
         present = self.config.quorum
         if not present.replicated:
-            raise Refused(reports.bad_argument("A {kind} has no Raft log to renew.", kind=present.kind.value))
+            raise BadArgument("A {kind} has no Raft log to renew.", kind=present.kind.value)
         quorum = Quorum(kind=present.kind, generation=present.generation + 1)
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version, anew=True)
 
@@ -275,12 +250,14 @@ class ClusterHandler(Handler):
     def set_witness_store(self, url: str, credential: str, force: bool = False) -> Update | DeferredUpdate:
         if url:
             return self._new_witness(url, credential, force=force)
-        return _accepted(witness_choice.choose_credential(self.access, credential, force=force))
+        return raise_if_refused(witness_choice.choose_credential(self.access, credential, force=force))
 
     def _new_witness(self, path: str, credential: str, *, force: bool) -> DeferredUpdate:
         def prepared(identifier: str) -> Update:
             witness = Witness(path=path, token=hashlib.blake2b(identifier.encode(), digest_size=8).hexdigest())
-            return _accepted(witness_choice.choose_witness(self.access, witness, credential, self.notes, force=force))
+            return raise_if_refused(
+                witness_choice.choose_witness(self.access, witness, credential, self.notes, force=force)
+            )
 
         return DeferredUpdate(prepared)
 
@@ -299,13 +276,9 @@ class ClusterHandler(Handler):
     @answers(api.cluster.make_join_token)
     def make_join_token(self, node_name: str, valid_s: int) -> str:
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
-            raise Refused(
-                reports.bad_argument("A token can be valid for 1 to {limit} seconds.", limit=TOKEN_VALID_S_MAX)
-            )
+            raise BadArgument("A token can be valid for 1 to {limit} seconds.", limit=TOKEN_VALID_S_MAX)
         self.require_quorum_if_remote("A join token")
-        created = self.access.make_join_token(node_name=node_name, valid_s=valid_s)
-        if isinstance(created, Report):
-            raise Refused(created)
+        created = raise_if_refused(self.access.make_join_token(node_name=node_name, valid_s=valid_s))
         self.access.audit("join_token", f"A join token for {node_name or 'any node'} was issued.", self.author)
         return created
 
@@ -314,9 +287,7 @@ class ClusterHandler(Handler):
         found = find_role(role)
         if found is None:
             known = ", ".join(each.word for each in Role)
-            raise Refused(
-                reports.bad_argument("There is no role {role!r}; the roles are: {known}.", role=role, known=known)
-            )
+            raise BadArgument("There is no role {role!r}; the roles are: {known}.", role=role, known=known)
         if not name or len(name) > 64 or not name.isprintable() or "/" in name:
             raise Refused(reports.bad_name("administrator", name, "use 1 to 64 printable characters without '/'"))
         self.require_quorum_if_remote("A certificate")
@@ -326,11 +297,8 @@ class ClusterHandler(Handler):
             if refusal is not None and not self.caller.local:
                 raise Refused(refusal)
         if is_revoked(self.config, name, created["id"]):
-            raise Refused(
-                reports.bad_argument(
-                    "A new certificate for {name} is valid only if the cluster records it, which needs quorum.",
-                    name=name,
-                )
+            raise BadArgument(
+                "A new certificate for {name} is valid only if the cluster records it, which needs quorum.", name=name
             )
         if all(each.key != created["id"] for each in self.config.certificates):
             message = (
@@ -349,7 +317,7 @@ class ClusterHandler(Handler):
     @answers(api.cluster.renew_certificate)
     def renew_certificate(self) -> RenewedCertificate:
         if not self.caller.certificate:
-            raise Refused(reports.bad_argument("A local caller has no certificate to renew."))
+            raise BadArgument("A local caller has no certificate to renew.")
         self.require_quorum_if_remote("A renewed certificate")
         renewed = self.access.renew_admin_certificate(self.caller.certificate)
         self.access.audit("certificate", f"Certificate {self.caller.key} was renewed.", self.author)
@@ -378,7 +346,7 @@ class ClusterHandler(Handler):
     @answers(api.cluster.any_may_fail)
     def any_may_fail(self, kind: str, check_now: bool = True) -> Tolerance:
         if kind not in ("node", "network", "site"):
-            raise Refused(reports.bad_argument("Use 'any node', 'any network' or 'any site'."))
+            raise BadArgument("Use 'any node', 'any network' or 'any site'.")
         return self._tolerance(kind, check_now=check_now)
 
     def _tolerance(self, kind: str, *, check_now: bool = True) -> Tolerance:
@@ -417,7 +385,7 @@ class ClusterHandler(Handler):
     @answers(api.cluster.overview)
     def overview(self, lines: int = 200, unless: int = -1) -> ClusterPage:
         if not 0 <= lines <= LINES_MAX:
-            raise Refused(reports.bad_argument("Request 0 to {limit} lines.", limit=LINES_MAX))
+            raise BadArgument("Request 0 to {limit} lines.", limit=LINES_MAX)
         view, config = self.access.view(), self.config
         page = None
         if view.index != unless or _may_differ_from_log(view):
@@ -441,17 +409,15 @@ class ClusterHandler(Handler):
             case ("site", "down"):
                 if name.casefold() not in (found := sites(self.config)):
                     there = ", ".join(each.what for each in found.values())
-                    raise Refused(reports.bad_argument(f"Unknown site; the sites are: {there}." if there else NO_SITES))
+                    raise BadArgument(f"Unknown site; the sites are: {there}." if there else NO_SITES)
                 return found[name.casefold()]
             case ("group", "moveto"):
                 return GroupMoved(group=self.group(name).id, to=self.node(to).id if to else None)
             case ("resource", "fail"):
                 return ResourceFails(resource=self.resource(name).id)
         known = "node NAME down|pause|resume|up, network|site NAME down, group NAME moveto [NODE], resource NAME fail"
-        raise Refused(
-            reports.bad_argument(
-                "{kind} {event} cannot be simulated; use one of: {known}.", kind=kind, event=event, known=known
-            )
+        raise BadArgument(
+            "{kind} {event} cannot be simulated; use one of: {known}.", kind=kind, event=event, known=known
         )
 
     @answers(api.cluster.fingerprint)

@@ -12,20 +12,18 @@ from clussvc import api
 from clussvc.admin.document import BadDocument, changes_to, document_of, with_aliases
 from clussvc.admin.document.defaults import with_defaults, without_defaults
 from clussvc.admin.document.desired_states import with_inherited_states
+from clussvc.admin.document.notes import document_notes
 from clussvc.admin.document.schema import schema_of
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.impact import consequences
-from clussvc.admin.many import DryRun, WhatIfRun, prepare
+from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import UnprivilegedAccess
 from clussvc.admin.restore import restoring
 from clussvc.admin.restore.history import EarlierState, HistoryIncomplete, earlier_document, earlier_state, renames
-from clussvc.admin.restore.ignored_values import ignored_values
-from clussvc.admin.restore.missing_secrets import missing_secrets
 from clussvc.admin.restore.steps import steps_of
 from clussvc.admin.restore.undo import CannotUndo, last_change, state_without
 from clussvc.admin.restore.undoable_operations import spans
 from clussvc.admin.roles import Caller, Role
-from clussvc.admin.views import dto
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import Change, Plain, encoded, plain
 from clussvc.global_update.audit_trail import value_changes
@@ -34,7 +32,7 @@ from clussvc.global_update.updates import AssignGroup, RecordUndo, Update
 from clussvc.groups.impact.values import Deletion, Impact
 from clussvc.model.config import Config
 from clussvc.model.records import RECORDS_PER_ENTRY_MAX, HistoryEntry, Selection, ValueChange
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
 from clussvc.ports import ClusterAccess
 
@@ -96,7 +94,7 @@ class ConfigurationHandler(Handler):
         found = previewer._preview(now, self.access, always=bool(waiting), restores=restores, of_document=True)
         deleted = [ValueChange(kind="group", object=name, name="Name", old=name) for _, _, (name,), _ in waiting]
         found["impact"]["deletes"] += [encoded(Deletion(kind="group", name=each.object)) for each in deleted]
-        values = [*found["values"], *map(dto.change_of, deleted)]
+        values = [*found["values"], *map(encoded, deleted)]
         return {**found, **plan, "values": values, "notes": notes + found["notes"], "brief": False}
 
     @makes(api.configuration.apply)
@@ -126,9 +124,7 @@ class ConfigurationHandler(Handler):
     def last_change(self) -> int:
         self._wait_for_history(self.config.changes)
         own = self.access.history(after=0, limit=POLL_EVENTS_MAX, only=Selection(who=self.author.who, newest=True))
-        found = last_change(own, self.author.who)
-        if isinstance(found, Report):
-            raise Refused(found)
+        found = raise_if_refused(last_change(own, self.author.who))
         entry = next(entry for entry in own if entry.cursor == found)
         return next((span.start for span in spans(self.access) if span.has(entry)), found)
 
@@ -151,9 +147,7 @@ class ConfigurationHandler(Handler):
             step = next(steps_of(now or waiting), [])
             if undone and self.config.level >= 2:
                 dry_run.execute(RecordUndo(event=undone, partial=len(step) < len(changes)))
-            batch = prepare(self.access, step, identifier, self.change_method, dry_run, numbered=False)
-            if isinstance(batch, Report):
-                raise Refused(batch)
+            batch = self.prepare_batch(dry_run, step, identifier)
             self.types_checked = True
             return batch
 
@@ -184,14 +178,12 @@ class ConfigurationHandler(Handler):
         for number, some in enumerate(steps_of(changes)):
             dry_run = WhatIfRun(access, restoring=restores)
             _place_new_groups(dry_run, before)
-            step = prepare(access, some, f"supposed {number}", self.change_method, dry_run, numbered=not of_document)
-            if isinstance(step, Report):
-                raise Refused(step)
+            step = self.prepare_batch(dry_run, some, f"supposed {number}", numbered=not of_document)
             updates += step.updates
             notes += dry_run.notes
             access = cast("ClusterAccess", dry_run)
         notes += _lost_access_notes(before, access.config()) if of_document else ()
-        values = [dto.change_of(each) for each in value_changes(before, access.config(), to_show=True)]
+        values = [encoded(each) for each in value_changes(before, access.config(), to_show=True)]
         drained = [
             self.node(each.argument("name")) for each in changes if each.is_a(api.node.drain, api.node.drain_avoiding)
         ]
@@ -212,19 +204,16 @@ class ConfigurationHandler(Handler):
             if cursor is None:
                 document = with_inherited_states(self.config, with_defaults(document, self.config.level), prune=prune)
                 changes = changes_to(self.config, document, prune=prune)
-                return changes, [*missing_secrets(self.config, document), *ignored_values(self.config, document)][:20]
+                return changes, [*document_notes(self.config, document.get("groups", {}))][:20]
             return self._changes_to_event(cursor)
         except BadDocument as problem:
-            raise Refused(bad_argument("The document cannot be applied: {problem}.", problem=problem)) from problem
+            raise BadArgument("The document cannot be applied: {problem}.", problem=problem) from problem
         except HistoryIncomplete as problem:
-            remedy = "Apply a file that was exported at that time (cluster config apply FILE)"
-            raise Refused(
-                bad_argument(
-                    "The configuration at event {cursor} cannot be restored: {problem}. {remedy}.",
-                    cursor=cursor,
-                    problem=problem,
-                    remedy=remedy,
-                )
+            raise BadArgument(
+                "The configuration at event {cursor} cannot be restored: {problem}. {remedy}.",
+                cursor=cursor,
+                problem=problem,
+                remedy="Apply a file that was exported at that time (cluster config apply FILE)",
             ) from problem
 
     def _changes_to_backup(self, document: Plain, *, prune: bool) -> tuple[list[Change], list[str]]:
@@ -238,9 +227,7 @@ class ConfigurationHandler(Handler):
         """Return the configuration as it would be after these renames."""
         dry_run = WhatIfRun(self.access)
         for some in steps_of(renames):
-            step = prepare(self.access, some, "former names", self.change_method, dry_run, numbered=False)
-            if isinstance(step, Report):
-                raise Refused(step)
+            self.prepare_batch(dry_run, some, "former names")
         return dry_run.config()
 
     def _changes_since(self, cursor: int, number: int) -> tuple[list[HistoryEntry], int]:

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Handler, Refused, answers
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Handler, Refused, answers
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Plain
 from clussvc.model.messages import Suggestion
 from clussvc.model.records import Author
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 
 if TYPE_CHECKING:
     from clussvc.api.results.upkeep import SessionRow, Sessions, SignedIn
@@ -72,10 +72,8 @@ class ConsoleAccess(Handler):
     def end_sessions(self, which: str, why: str = "") -> Sessions:
         self.reason = self.checked_reason(why)
         if not which:
-            raise Refused(
-                bad_argument(
-                    "Give a session id or a user name; '{command}' lists them.", command=Suggestion("session list")
-                )
+            raise BadArgument(
+                "Give a session id or a user name; '{command}' lists them.", command=Suggestion("session list")
             )
         found = self._query_all_nodes({"end": which})
         for each in found["sessions"]:

@@ -6,12 +6,11 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
 from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.global_update.instances import check_no_instance
 from clussvc.global_update.updates import Batch, Update
 from clussvc.model.operations import OPERATIONS_LEVEL
-from clussvc.model.reports import bad_argument, needs_level
 
 if TYPE_CHECKING:
     from clussvc.admin.deployment.phases import Phases
@@ -25,7 +24,7 @@ class DeploymentHandler(Handler):
     def history(self, name: str) -> list[RevisionRow]:
         from clussvc.admin.deployment.revisions import history_rows
 
-        self._require_level()
+        self.require_level(OPERATIONS_LEVEL)
         group = self.group(name)
         return history_rows(self.config, self.config.groups[group.instance_of or group.id])
 
@@ -33,8 +32,7 @@ class DeploymentHandler(Handler):
     def compare(self, source: Source) -> Comparison:
         if source.document is None:
             named = self.resource(source.resource) if source.resource else self.group(source.group)
-            if refusal := check_no_instance(self.config, named):
-                raise Refused(refusal)
+            raise_if_refused(check_no_instance(self.config, named))
         return self._phases(source).compare()
 
     @answers(api.deployment.preflight)
@@ -45,9 +43,9 @@ class DeploymentHandler(Handler):
     def check(self, names: list[str], ticket: str) -> CheckResults:
         from clussvc.admin.deployment import instances
 
-        self._require_level()
+        self.require_level(OPERATIONS_LEVEL)
         if not 1 <= len(ticket) <= 64 or not ticket.isascii():
-            raise Refused(bad_argument("A ticket must have 1 to 64 ASCII characters."))
+            raise BadArgument("A ticket must have 1 to 64 ASCII characters.")
         return instances.check_now(self.access, [self.group(name) for name in names], ticket)
 
     @makes(api.deployment.stage)
@@ -64,7 +62,7 @@ class DeploymentHandler(Handler):
     def server_restarts(self, name: str) -> list[ServerRestart]:
         from clussvc.admin.deployment.server_restarts import server_restarts
 
-        self._require_level()
+        self.require_level(OPERATIONS_LEVEL)
         return server_restarts(self.access, self.group(name))
 
     @makes(api.deployment.replace)
@@ -98,16 +96,12 @@ class DeploymentHandler(Handler):
     def _phases(self, source: Source, groups: Sequence[GroupPlan] = ()) -> Phases:
         from clussvc.admin.deployment.phases import Phases
 
-        self._require_level()
+        self.require_level(OPERATIONS_LEVEL)
         return Phases(self, source, groups)
-
-    def _require_level(self) -> None:
-        if self.config.level < OPERATIONS_LEVEL:
-            raise Refused(needs_level(OPERATIONS_LEVEL, self.config.level))
 
     def _require_operation(self) -> None:
         if not self.caller.operation:
-            raise Refused(bad_argument("Only an operation makes this change. Start one with 'cluster deploy'."))
+            raise BadArgument("Only an operation makes this change. Start one with 'cluster deploy'.")
         self.types_checked = True  # Values that come from a user are checked while the batch is prepared.
 
 

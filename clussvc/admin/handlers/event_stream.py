@@ -9,14 +9,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.admin.handlers.base import BadArgument, Handler, answers
 from clussvc.admin.views import dto
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
 from clussvc.codec import from_plain
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.secret_events import redacted
 from clussvc.global_update.undo_marks import UNDOS, Undos
-from clussvc.model import reports
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 
 if TYPE_CHECKING:
@@ -29,9 +28,7 @@ class EventStreamHandler(Handler):
     @answers(api.event_stream.poll)
     def poll(self, cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> PolledEvents:
         if not 1 <= limit <= POLL_EVENTS_MAX or cursor < 0 or wait_ms < 0:
-            raise Refused(
-                reports.bad_argument("Request 1 to {limit} events after a cursor of 0 or more.", limit=POLL_EVENTS_MAX)
-            )
+            raise BadArgument("Request 1 to {limit} events after a cursor of 0 or more.", limit=POLL_EVENTS_MAX)
         only = self._with_members(only)
         # Move the cursor past filtered events, or every later poll would return at once.
         known = self.access.history(after=cursor, limit=1, only=Selection(newest=True)) if only != EVERYTHING else []
@@ -79,7 +76,7 @@ class EventStreamHandler(Handler):
     @answers(api.event_stream.newest)
     def newest(self, limit: int, only: Selection = EVERYTHING) -> Events:
         if not 1 <= limit <= POLL_EVENTS_MAX:
-            raise Refused(reports.bad_argument("Request 1 to {limit} events.", limit=POLL_EVENTS_MAX))
+            raise BadArgument("Request 1 to {limit} events.", limit=POLL_EVENTS_MAX)
         shown = self.access.history(after=0, limit=limit, only=replace(self._with_members(only), newest=True))
         last = shown or self.access.history(after=0, limit=1, only=Selection(newest=True))
         changed = next((each.cursor for each in shown if each.record.changes), 0)

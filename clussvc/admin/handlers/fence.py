@@ -10,8 +10,8 @@ from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.tie_fencing import power_refusal
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
-from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_rows, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_rows
 from clussvc.admin.values import private_changes
 from clussvc.api.support.arguments import Assigned
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
@@ -26,6 +26,8 @@ from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.properties import common_changes, kind_of, private_changes
+from clussvc.model.reports import Report
 from clussvc.model.security.secrets import looks_secret
 
 if TYPE_CHECKING:
@@ -63,9 +65,7 @@ class FenceHandler(Handler):
     def agent(self, name: str) -> FenceAgent:
         used = {each.agent for each in self.config.fence_devices.values()}
         if name not in used and name not in self.access.fence_agents():
-            raise Refused(
-                reports.bad_argument("The fence agent {name!r} is not installed on this node.", name=name[:100])
-            )
+            raise BadArgument("The fence agent {name!r} is not installed on this node.", name=name[:100])
         known = self.access.fence_agent(name)
         # The parameter that selects the machine defaults to the node's name.
         required = known.required - {known.machine_parameter}
@@ -101,18 +101,15 @@ class FenceHandler(Handler):
             fencing.canonical_parameters(known, f"fence device {name!r}", agent, target.name, parameters)
         )
         parameters = fencing.complete_parameters(known, target.name, parameters)
-        verify = _verifies(changes, blank)
-        bad = fencing.check_verification(known, blank, verify) or fencing.check_parameters(
-            self.access, known, blank, parameters
-        )
-        if bad is None and self.config.fencing_tie_breaker:
-            bad = power_refusal(self.access, [blank])
-        if bad is not None:
-            raise Refused(bad)
+        wanted = _with_common(blank, changes, self.config.level)
+        raise_if_refused(fencing.check_verification(known, wanted))
+        raise_if_refused(fencing.check_parameters(self.access, known, blank, parameters))
+        if self.config.fencing_tie_breaker:
+            raise_if_refused(power_refusal(self.access, [blank]))
         if "timeout" not in map(str.casefold, changes) and (timeout_ms := fencing.slow_timeout_ms(known, parameters)):
             changes = {**changes, "Timeout": timeout_ms}
             self.notes.append(f"Fence device {name} gets Timeout={timeout_ms}, because {agent} may take that long.")
-        self.notes += fencing.level_notes(self.config, _with_order(blank, changes))
+        self.notes += fencing.level_notes(self.config, wanted)
         self.notes += fencing.agent_notes(self.config, known, _with_parameters(blank, parameters))
         return DeferredUpdate(
             lambda identifier: updates.CreateFenceDevice(
@@ -135,12 +132,11 @@ class FenceHandler(Handler):
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
         device = self.device(name)
         changes = common_changes_of(device, assigned, reset)
-        if _verifies(changes, device) and not device.verify:
-            bad = fencing.check_verification(self.access.fence_agent(device.agent), device, verify=True)
-            if bad is not None:
-                raise Refused(bad)
-        if (ordered := _with_order(device, changes)) != device:
-            self.notes += fencing.level_notes(self.config, ordered)
+        wanted = _with_common(device, changes, self.config.level)
+        if wanted.verify and not device.verify:
+            raise_if_refused(fencing.check_verification(self.access.fence_agent(device.agent), wanted))
+        if wanted.order != device.order:
+            self.notes += fencing.level_notes(self.config, wanted)
         update = updates.SetFenceDeviceProperties(device=device.id, common=changes)
         self._warn_of_tie(set_fence_device_properties(self.config, update))
         return update
@@ -199,16 +195,7 @@ def _with_parameters(device: FenceDevice, changes: Mapping[str, PropertyValue | 
     return replace(device, private={name: value for name, value in merged.items() if value is not None})
 
 
-def _with_order(device: FenceDevice, changes: Mapping[str, PropertyValue | None]) -> FenceDevice:
-    """Return the device with its Order after these changes. ``apply`` refuses a value that is not a number."""
-    for name, value in changes.items():
-        if name.casefold() == "order":
-            default = FenceDevice(id=device.id, name="", node=device.node, agent="").order
-            return replace(device, order=value if isinstance(value, int) else default)
-    return device
-
-
-def _verifies(changes: Mapping[str, PropertyValue | None], device: FenceDevice) -> bool:
-    """Return the device's Verify setting after these changes. ``apply`` refuses an invalid value."""
-    given = [value for name, value in changes.items() if name.casefold() == "verify"]
-    return bool(device.verify if not given else given[-1] is None or given[-1])
+def _with_common(device: FenceDevice, changes: Mapping[str, PropertyValue | None], level: int) -> FenceDevice:
+    """Return the device with its common properties after these changes. ``apply`` refuses invalid ones."""
+    attributes = common_changes(kind_of(device), "", changes, level=level)
+    return device if isinstance(attributes, Report) else replace(device, **attributes)

@@ -5,7 +5,6 @@ Property changes can name the values that they expect, for optimistic concurrenc
 
 from __future__ import annotations
 
-import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -15,7 +14,7 @@ from clussvc.admin.checks.constraints import move_refusal, online_on_node
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.admin.checks.targets import recheck_unready
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     common_rows,
@@ -38,10 +37,11 @@ from clussvc.global_update.updates import Update
 from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rebalance import rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason
-from clussvc.model.reports import Report, needs_level
+from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
 from clussvc.resources.checkpoints import unsaved_warnings
 
@@ -86,9 +86,7 @@ class GroupHandler(Handler):
 
     @answers(api.group.instance)
     def instance(self, name: str, node: str) -> str:
-        found = instances.instance_on(self.config, self.group(name), self.node(node))
-        if isinstance(found, Report):
-            raise Refused(found)
+        found = raise_if_refused(instances.instance_on(self.config, self.group(name), self.node(node)))
         return found.name
 
     @answers(api.group.properties)
@@ -108,7 +106,7 @@ class GroupHandler(Handler):
     def explain(self, name: str) -> Placement:
         group, view = self.group(name), self.access.view()
         config = recheck_unready(self.access, self.config, group) if is_current(view) else self.config
-        found = explain_group(config, group.id, now_ms=time.time_ns() // 1_000_000, uptimes=view.trials)
+        found = explain_group(config, group.id, now_ms=wall_ms(), uptimes=view.trials)
         suspended = suspension_sentence(self.config, group, view)
         if not is_current(view):
             here = self.config.node_name(view.node)
@@ -135,8 +133,7 @@ class GroupHandler(Handler):
         target = self.node(to).id if to else None
         if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
             raise Refused(refusal)
-        if (refusal := move_refusal(self.config, group, target)) is not None:
-            raise Refused(refusal)
+        raise_if_refused(move_refusal(self.config, group, target))
         if target is not None and target == group.owned and group.move is None:
             self.notes.append(f"{group.name} is already on {self.config.node_name(target)}, so nothing was changed.")
             self.notes += failback_despite_request(self.config, group)
@@ -148,21 +145,16 @@ class GroupHandler(Handler):
     @makes(api.group.online)
     def online(self, name: str, to: str | None = None) -> Update:
         group, node = self.group(name), self.node(to) if to else None
-        if (refusal := busy_provider_refusal(self.config, group, self.access.view().type_problems)) is not None:
-            raise Refused(refusal)
+        raise_if_refused(busy_provider_refusal(self.config, group, self.access.view().type_problems))
         if group.parallel and node is not None:
-            found = instances.instance_on(self.config, group, node)
-            if isinstance(found, Report):
-                raise Refused(found)
+            found = raise_if_refused(instances.instance_on(self.config, group, node))
             return updates.OnlineGroup(group=found.id)
         if node is None:
             return online_during_maintenance(
                 self.config, group, with_best_placement(self.config, group, updates.OnlineGroup(group=group.id))
             )
-        if (refusal := target_refusal(self.config, group, node.id, online=True)) is not None:
-            raise Refused(refusal)
-        if (refusal := move_refusal(self.config, group, node.id)) is not None:
-            raise Refused(refusal)
+        raise_if_refused(target_refusal(self.config, group, node.id, online=True))
+        raise_if_refused(move_refusal(self.config, group, node.id))
         if node.id == group.owned and group.move is None:
             self.notes += failback_despite_request(self.config, group)
         return online_on_node(self.config, group, node.id)
@@ -232,8 +224,7 @@ class GroupHandler(Handler):
 
     def _rebalancing(self) -> list[tuple[RebalanceMove, updates.MoveGroup]]:
         config = self.config
-        if config.level < 2:
-            raise Refused(needs_level(2, config.level))
+        self.require_level(2)
 
         def row(move: updates.MoveGroup) -> RebalanceMove:
             group = config.groups[move.group]
@@ -244,7 +235,7 @@ class GroupHandler(Handler):
                 "because": bare_reason(move.because),
             }
 
-        return [(row(each), each) for each in rebalance(config, now_ms=time.time_ns() // 1_000_000)]
+        return [(row(each), each) for each in rebalance(config, now_ms=wall_ms())]
 
     @makes(api.group.set_owners)
     def set_owners(self, name: str, nodes: list[str]) -> Update:

@@ -4,17 +4,24 @@ from __future__ import annotations
 
 import re
 import secrets
-import time
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
-from clussvc.admin.handlers.base import CLOCKS_AGE_MS, WHO_LENGTH_MAX, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import (
+    CLOCKS_AGE_MS,
+    WHO_LENGTH_MAX,
+    BadArgument,
+    Handler,
+    answers,
+    makes,
+    raise_if_refused,
+)
 from clussvc.admin.handlers.support.properties import private_changes_of
 from clussvc.admin.roles import Role, find_role
 from clussvc.api.support.arguments import assigned
 from clussvc.api.token import DEFAULT_VALID_S
 from clussvc.global_update.updates import CreateApiToken, RevokeApiToken, SetClusterProperties, Update
-from clussvc.model import reports
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.messages import Listed, Message
 from clussvc.model.security.api_tokens import PREFIX, SECRET_BYTES, ApiToken, hash_of
 from clussvc.model.security.certificate_expiry import issue_time_ms
@@ -59,7 +66,7 @@ class TokenHandler(Handler):
 
     @answers(api.token.status)
     def status(self) -> list[TokenStatus]:
-        now_ms = time.time_ns() // 1_000_000
+        now_ms = wall_ms()
         return [
             {
                 "name": token.name,
@@ -78,10 +85,10 @@ class TokenHandler(Handler):
         granted = find_role(role)
         if granted is None:
             roles = Listed(known.word for known in Role)
-            raise Refused(reports.bad_argument(Message("The role of a token is one of: {known}.", known=roles)))
+            raise BadArgument(Message("The role of a token is one of: {known}.", known=roles))
         if not 1 <= valid_s <= VALID_DAYS_MAX * 86_400:
             message = Message("A token can be valid for 1 second to {limit} days.", limit=VALID_DAYS_MAX)
-            raise Refused(reports.bad_argument(message))
+            raise BadArgument(message)
         self.require_quorum_if_remote("An API token")
         secret = PREFIX + secrets.token_hex(SECRET_BYTES)
         token = ApiToken(
@@ -91,8 +98,7 @@ class TokenHandler(Handler):
             expires_ms=issue_time_ms(self.access.clocks_ms(CLOCKS_AGE_MS)) + valid_s * 1_000,
             created_by=self.caller.who[:WHO_LENGTH_MAX],
         )
-        if refusal := self.execute(CreateApiToken(token=token), None):
-            raise Refused(refusal)
+        raise_if_refused(self.execute(CreateApiToken(token=token), None))
         return {"name": name, "role": token.role, "expires_ms": token.expires_ms, "token": secret}
 
     @makes(api.token.revoke)
@@ -101,8 +107,7 @@ class TokenHandler(Handler):
         return RevokeApiToken(name=name)
 
     def _check(self, name: str) -> None:
-        if self.config.level < TOKEN_LEVEL:
-            raise Refused(reports.needs_level(TOKEN_LEVEL, self.config.level))
+        self.require_level(TOKEN_LEVEL)
         # The message does not quote the name, which may be a secret that was given by mistake.
         if not re.fullmatch(r"\w[\w.@-]{0,63}", name, re.ASCII):
-            raise Refused(reports.bad_argument("The name of a token has 1 to 64 letters, digits or the signs _ . @ -."))
+            raise BadArgument("The name of a token has 1 to 64 letters, digits or the signs _ . @ -.")

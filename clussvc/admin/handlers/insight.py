@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import difflib
-import time
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
@@ -14,7 +13,7 @@ from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.probes import find_adoption
 from clussvc.admin.checks.targets import check_others, recheck_unready
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import Handler, Refused, answers
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers
 from clussvc.admin.handlers.support.evidence import EvidenceCollector, Sections
 from clussvc.admin.handlers.support.probes import probe_cluster, probe_groups, with_hosts
 from clussvc.admin.roles import Role
@@ -32,6 +31,7 @@ from clussvc.diagnostics.status.report import cluster_report, problem_rows
 from clussvc.diagnostics.validate import report
 from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.global_update.undo_marks import UNDOS, Undos
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -72,7 +72,7 @@ class InsightHandler(Handler):
     @answers(api.insight.health)
     def health(self, lines_max: int = 200, matching: str = "") -> ClusterReport:
         if not 0 <= lines_max <= LINES_MAX:
-            raise Refused(reports.bad_argument("Request 0 to {limit} lines.", limit=LINES_MAX))
+            raise BadArgument("Request 0 to {limit} lines.", limit=LINES_MAX)
         config = self.config
         found = assess_with_history(self.access, config)
         tolerance = recent_tolerance(config, found)
@@ -84,10 +84,8 @@ class InsightHandler(Handler):
     @answers(api.insight.explain)
     def explain(self, name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Explained:
         if about not in ABOUT or at_ms < 0:
-            raise Refused(
-                reports.bad_argument(
-                    "'about' must be one of {about} or empty, and the time must be after 1970.", about=Listed(ABOUT[1:])
-                )
+            raise BadArgument(
+                "'about' must be one of {about} or empty, and the time must be after 1970.", about=Listed(ABOUT[1:])
             )
         target = self._find_object(name, kind) if name else None
         problems: list[Problem] = []
@@ -150,7 +148,7 @@ class InsightHandler(Handler):
             return [present.unsafe_shutdown(node), reason]
         stored = quorum_checks.config_with_access(self.access)
         checked = check_others(self.access, stored, node)
-        sentences = present.describe_shutdown(checked.config, node, _now_ms(), stored, self._last_move_ms)
+        sentences = present.describe_shutdown(checked.config, node, wall_ms(), stored, self._last_move_ms)
         return [*sentences, *checked.unchecked]
 
     def _find_object(self, name: str, kind: str) -> Group | Resource | Node | Network:
@@ -182,7 +180,7 @@ class InsightHandler(Handler):
 
     def _explain_present(self, found: Assessment, target: Group | Resource | Node | Network, node: str) -> Sections:
         if isinstance(target, Network):
-            return [("", list(describe_network(self.config, target, _now_ms())))]
+            return [("", list(describe_network(self.config, target, wall_ms())))]
         if isinstance(target, Node):
             history, problems = self._evidence.explain_node(target.name, 0), present.describe_node(found, target)
             if self._is_known_to_be_up(target):
@@ -200,7 +198,7 @@ class InsightHandler(Handler):
     def _explain_past(self, target: Group | Resource | Node | Network | None, about: str, at_ms: int) -> Sections:
         config, evidence = self.config, self._evidence
         if about == "refusals":
-            return [("", self._refusals(target.name if target else "", at_ms or _now_ms()))]
+            return [("", self._refusals(target.name if target else "", at_ms or wall_ms()))]
         if about == "changes":
             return self._changes(target, at_ms)
         if target is None:
@@ -294,9 +292,9 @@ class InsightHandler(Handler):
 
     @answers(api.insight.diagnose)
     def diagnose(self, since_ms: int = 0) -> list[FindingRow]:
-        since_ms = since_ms or _now_ms() - 7 * DAY_MS
+        since_ms = since_ms or wall_ms() - 7 * DAY_MS
         history = self._evidence.newest(Selection(names=tuple(patterns.KNOWN_PATTERNS), since_ms=since_ms))
-        lines = (line for log in self._evidence.logs(since_ms, _now_ms()).values() for line in log)
+        lines = (line for log in self._evidence.logs(since_ms, wall_ms()).values() for line in log)
         problems, view = list(patterns.diagnose(history, lines)), self.access.view()
         if view.network_fault and not view.holds_quorum:
             lasting = [problem for problem in assess(self.config, view).problems if problem.code == "no-quorum"]
@@ -309,11 +307,11 @@ class InsightHandler(Handler):
 
     @answers(api.insight.availability)
     def availability(self, since_ms: int = 0, until_ms: int = 0, group: str = "") -> AvailabilityReport:
-        config, now_ms = self.config, _now_ms()
+        config, now_ms = self.config, wall_ms()
         until_ms = min(until_ms or now_ms, now_ms)
         since_ms = since_ms or until_ms - 30 * DAY_MS
         if not 0 <= since_ms < until_ms:
-            raise Refused(reports.bad_argument(_period_problem(since_ms, until_ms, now_ms)))
+            raise BadArgument(_period_problem(since_ms, until_ms, now_ms))
         if group:
             groups = [found := self.group(group), *config.instances_of(found.id)]
         else:
@@ -363,7 +361,7 @@ class InsightHandler(Handler):
 
     @property
     def _evidence(self) -> EvidenceCollector:
-        return EvidenceCollector(self.access, _now_ms())
+        return EvidenceCollector(self.access, wall_ms())
 
 
 def _period_problem(since_ms: int, until_ms: int, now_ms: int) -> str:
@@ -380,7 +378,3 @@ def _explained(kind: str, parts: Sections) -> Explained:
     if actions := {str(line): encoded(line.action) for _, lines in parts for line in lines if isinstance(line, Advice)}:
         result["actions"] = actions
     return result
-
-
-def _now_ms() -> int:
-    return time.time_ns() // 1_000_000

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
-from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, answers, makes
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.console_access import ConsoleAccess
 from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.admin.redaction import redact_report
@@ -26,11 +26,12 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.groups.replica_users import replica_groups
+from clussvc.linux.syscalls import wall_ms
 from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
 from clussvc.model.config import Group
 from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
 from clussvc.model.messages import Message, Suggestion
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 
 if TYPE_CHECKING:
     from clussvc.api.results.upkeep import (
@@ -58,9 +59,7 @@ class UpkeepHandler(ConsoleAccess):
     @makes(api.upkeep.hold)
     def hold(self, kind: str, name: str, seconds: int) -> Update:
         if kind not in ("cluster", "node", "group") or not 0 <= seconds <= MAINTENANCE_S_MAX:
-            raise Refused(
-                bad_argument("Maintenance mode applies to the cluster, a node or a group, for at most 7 days.")
-            )
+            raise BadArgument("Maintenance mode applies to the cluster, a node or a group, for at most 7 days.")
         target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
         if not seconds and maintenance_key(target) not in self.config.holds:
             self.notes.append(NOT_IN_MAINTENANCE.format(kind=kind, name=target.name))
@@ -82,7 +81,7 @@ class UpkeepHandler(ConsoleAccess):
 
     @answers(api.upkeep.certificates)
     def certificates(self) -> list[CertificateRow]:
-        config, now_ms = self.config, time.time_ns() // 1_000_000
+        config, now_ms = self.config, wall_ms()
         found = ((each, config.certificate_expiry_ms.get(each.key, 0)) for each in config.certificates)
         return [
             {
@@ -99,11 +98,8 @@ class UpkeepHandler(ConsoleAccess):
     @makes(api.upkeep.revoke)
     def revoke(self, name: str, key: str = "") -> Update:
         if not 0 < len(name) <= WHO_LENGTH_MAX or not name.isprintable():
-            raise Refused(
-                bad_argument(
-                    "Give the name in the certificate; '{command}' shows the names.",
-                    command=Suggestion("certificate list"),
-                )
+            raise BadArgument(
+                "Give the name in the certificate; '{command}' shows the names.", command=Suggestion("certificate list")
             )
         if all(each.name.casefold() != name.casefold() for each in self.config.certificates):
             self.notes.append(f"No certificate of {name} is recorded; check that the name is spelled as it was issued.")
@@ -146,7 +142,7 @@ class UpkeepHandler(ConsoleAccess):
             {"name": name, "runs": reply.get("runs", ""), "installed": reply.get("installed", "")}
             for name, reply in answers.items()
         ]
-        return {"nodes": nodes, "steps": next_steps(self.config, answers, time.time_ns() // 1_000_000)}
+        return {"nodes": nodes, "steps": next_steps(self.config, answers, wall_ms())}
 
     @answers(api.upkeep.restart)
     def restart(self, name: str, process: str = "") -> ServiceProcess:
@@ -160,11 +156,9 @@ class UpkeepHandler(ConsoleAccess):
     def rotate_keys(self, dry: bool = False, why: str = "") -> KeyRotation:
         self.reason = self.checked_reason(why)
         if not self.config.level:
-            raise Refused(
-                bad_argument(
-                    "Nodes of earlier releases cannot rotate keys; run '{command}' first.",
-                    command=Suggestion("upgrade finish"),
-                )
+            raise BadArgument(
+                "Nodes of earlier releases cannot rotate keys; run '{command}' first.",
+                command=Suggestion("upgrade finish"),
             )
         nodes, caller = self._key_states(), self.caller
         number, unfinished = rotation_number(nodes), any(each.steps % STEPS for each in nodes.values())
@@ -172,8 +166,7 @@ class UpkeepHandler(ConsoleAccess):
         if not dry:
             own = RecordCertificate(name=caller.who, key=caller.key, role=Role.ADMINISTRATOR.word)
             for update in (own, RotateKeys(number=number)):
-                if refusal := self.execute(update, None):
-                    raise Refused(refusal)
+                raise_if_refused(self.execute(update, None))
             self._rotate(number, nodes)
         names = sorted(valid_names | {caller.who} if caller.key else valid_names)
         return {"number": number, "nodes": list(nodes), "unfinished": unfinished, "kept": names}

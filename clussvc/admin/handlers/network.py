@@ -6,14 +6,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler, answers, makes
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows
-from clussvc.admin.views import dto, networks
+from clussvc.admin.views import networks
+from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Assigned
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.config import PING_TARGETS, Network
-from clussvc.model.reports import bad_argument
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import InterfaceRow, NetworkRow, PropertyRow, Value
@@ -93,7 +93,7 @@ class NetInterfaceHandler(Handler):
                 "Network": one["network"],
                 "Adapter": one["adapter"],
                 "Address": one["address"],
-                "Description": dto.value_of(stored),
+                "Description": plain(stored),
             }
             rows += [
                 {"name": name, "kind": "S", "read_only": name != "Description", "value": value, "object": one["name"]}
@@ -115,7 +115,7 @@ class NetInterfaceHandler(Handler):
         self, node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]
     ) -> Update:
         if any(name.casefold() != "description" for name in (*reset, *(one.name for one in assigned))):
-            raise Refused(bad_argument("Description is the only common property of an interface that can be set."))
+            raise BadArgument("Description is the only common property of an interface that can be set.")
         texts = [replace(one, name="Description", format="string") for one in assigned]
         return self._set(node, network, "", texts, ["Description"] * bool(reset))
 
@@ -127,7 +127,7 @@ class NetInterfaceHandler(Handler):
         self, node: str | None, network: str | None, kind: str, assigned: list[Assigned], reset: list[str]
     ) -> Update:
         if not node or not network or not self.matching_interfaces(node, network):
-            raise Refused(bad_argument("Select one interface by naming both its node and its network."))
+            raise BadArgument("Select one interface by naming both its node and its network.")
         owner, prefix = self.node(node), self._prefix(network, kind)
         named = [replace(one, name=prefix + one.name) for one in assigned]
         changes = private_changes_of(owner, named, [prefix + name for name in reset])

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin.checks.network.nlb_deletion import resources_to_delete
-from clussvc.admin.handlers.base import Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
 from clussvc.admin.handlers.support.probes import host_statuses
 from clussvc.admin.views.dto import admin_addresses
 from clussvc.admin.views.health import assess
@@ -113,22 +113,18 @@ class NlbHandler(Handler):
         else:
             parsed = self._rule(rule, bound_to, probe)
             if what == "add" and parsed.title.casefold() in known:
-                raise Refused(
-                    reports.bad_argument(
-                        "Port rule '{rule}' already exists; use 'set' to replace it.", rule=parsed.title
-                    )
-                )
+                raise BadArgument("Port rule '{rule}' already exists; use 'set' to replace it.", rule=parsed.title)
             if what == "set" and parsed.title.casefold() not in known:
                 raise Refused(_not_found(f"There is no port rule '{parsed.title}'; use 'add' to create it."))
             if what not in ("add", "set"):
-                raise Refused(reports.bad_argument("Unknown action {what!r}; use add, remove or set.", what=what))
+                raise BadArgument("Unknown action {what!r}; use add, remove or set.", what=what)
             known[parsed.title.casefold()] = parsed
         return self._set(resource, "PortRules", tuple(one.text() for one in sort_rules(known.values())))
 
     def _rule(self, text: str, bound_to: str, probe: str) -> PortRule:
         parsed = parse_rule(f"{text} probe={shlex.quote(probe)}" if probe else text)
         if isinstance(parsed, str):
-            raise Refused(reports.bad_argument(parsed))
+            raise BadArgument(parsed)
         parsed = replace(parsed, resource=bound_to or parsed.resource)
         if parsed.resource:
             parsed = replace(parsed, resource=self.resource(parsed.resource).name)
@@ -144,11 +140,7 @@ class NlbHandler(Handler):
             raise Refused(_not_found(f"No port rule contains {ports}."))
         single = {rule.mode is FilteringMode.SINGLE for rule in selected}
         if len(single) != 1:
-            raise Refused(
-                reports.bad_argument(
-                    "{ports} matches rules with different filtering modes; select one rule.", ports=ports
-                )
-            )
+            raise BadArgument("{ports} matches rules with different filtering modes; select one rule.", ports=ports)
         kind = "handling" if single == {True} else "weight"
         former = one.handling if kind == "handling" else one.weights
         others = tuple(each for each in former if each.scope != scope)
@@ -157,7 +149,7 @@ class NlbHandler(Handler):
         elif value.isdecimal() and len(value) <= 3:
             changed = (*others, RuleNumber(scope=scope, number=int(value)))
         else:
-            raise Refused(reports.bad_argument("{value!r} is neither a number nor 'equal'.", value=value))
+            raise BadArgument("{value!r} is neither a number nor 'equal'.", value=value)
         one = replace(one, handling=changed) if kind == "handling" else replace(one, weights=changed)
         return self._set_hosts(resource, instance, [*(each for each in instance.hosts if each.node != one.node), one])
 
@@ -166,16 +158,12 @@ class NlbHandler(Handler):
         resource, instance = self.nlb_cluster(name)
         member = self.node(node)
         if instance.host(member.name) is not None:
-            raise Refused(
-                reports.bad_argument(
-                    "{member} is already a host of {address}.", member=member.name, address=instance.address
-                )
-            )
+            raise BadArgument("{member} is already a host of {address}.", member=member.name, address=instance.address)
         used = {one.host for one in instance.hosts}
         number = priority or str(next(each for each in range(1, 99) if HostId(each) not in used))
         parsed = parse_host(f"{member.name} priority={number}" + (f" dip={dip}" if dip else ""))
         if isinstance(parsed, str):
-            raise Refused(reports.bad_argument(parsed))
+            raise BadArgument(parsed)
         parameters = self._set_hosts(resource, instance, [*instance.hosts, parsed])
         if resource.possible_owners is None or member.id in resource.possible_owners:
             return parameters
@@ -186,12 +174,10 @@ class NlbHandler(Handler):
         resource, instance = self.nlb_cluster(name)
         one = self._find_host(instance, node)
         if len(instance.hosts) == 1:
-            raise Refused(
-                reports.bad_argument(
-                    "{node} is the last host of {address}; delete the resource instead.",
-                    node=one.node,
-                    address=instance.address,
-                )
+            raise BadArgument(
+                "{node} is the last host of {address}; delete the resource instead.",
+                node=one.node,
+                address=instance.address,
             )
         left = [each for each in instance.hosts if each.node != one.node]
         parameters = self._set_hosts(resource, instance, left)
@@ -414,7 +400,7 @@ class NlbHandler(Handler):
         self, name: str, instance: NlbProperties, command: str, host: str, ports: str
     ) -> list[tuple[HostParameters, AdminState, ControlStatus]]:
         if command not in (*HOST_COMMANDS, *RULE_COMMANDS):
-            raise Refused(reports.bad_argument("{command!r} is not a control command.", command=command))
+            raise BadArgument("{command!r} is not a control command.", command=command)
         hosts = [self._find_host(instance, host, name)] if host else instance.hosts
         if not hosts:
             raise Refused(_not_found(f"{instance.address} has no hosts; 'nlb addhost' adds one."))
@@ -499,18 +485,14 @@ class NlbHandler(Handler):
         if reason:
             raise Refused(Report(code="host-not-running", status=ControlStatus.STOPPED.value, message=reason))
         if "refused" in answer:
-            raise Refused(reports.bad_argument(str(answer["refused"])))
+            raise BadArgument(str(answer["refused"]))
         return answer
 
 
 def _scope(ports: str) -> RuleScope:
     scope = parse_scope(ports)
     if scope is None:
-        raise Refused(
-            reports.bad_argument(
-                "{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.", ports=ports
-            )
-        )
+        raise BadArgument("{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.", ports=ports)
     return scope
 
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from typing import TYPE_CHECKING, cast
 
 from clussvc import api
 from clussvc.admin import fencing
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid, ready_target
 from clussvc.admin.checks.tie_fencing import survivor_refusal
-from clussvc.admin.handlers.base import Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.support.properties import common_changes_of, common_rows, private_changes_of, private_rows
 from clussvc.admin.views import dto
 from clussvc.api.support.arguments import Assigned
@@ -21,6 +20,7 @@ from clussvc.global_update.updates import Update
 from clussvc.groups.planning import drain
 from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.reporting.status import is_unused_default_group
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -47,11 +47,11 @@ class NodeHandler(Handler):
     def status(self, name: str | None = None) -> list[NodeRow]:
         view = self.access.view()
         nodes = [self.node(name)] if name else [self.config.nodes[key] for key in sorted(self.config.nodes)]
-        wall_ms, rows = time.time_ns() // 1_000_000, []
+        rows = []
         for node in nodes:
             row = dto.node_of(self.config, node, view)
             row["notes"] = [
-                *fencing.node_notes(self.config, node, wall_ms),
+                *fencing.node_notes(self.config, node, wall_ms()),
                 *dto.node_problems(self.config, node, view),
             ]
             if node.id == view.node:
@@ -111,7 +111,7 @@ class NodeHandler(Handler):
             message = Message(
                 "Attribute names that start with {prefix} are reserved; choose another name.", prefix=INTERNAL_PREFIX
             )
-            raise Refused(reports.bad_argument(message))
+            raise BadArgument(message)
         return updates.SetNodeAttributes(node=self.node(name).id, values=values, transient=transient)
 
     @makes(api.node.pause)
@@ -173,7 +173,7 @@ class NodeHandler(Handler):
 
     @makes(api.node.resume)
     def resume(self, name: str | None = None) -> Update:
-        config, node, now_ms = self.config, self.node(name), time.time_ns() // 1_000_000
+        config, node, now_ms = self.config, self.node(name), wall_ms()
         self.notes += drain.describe_delayed_returns(config, node, now_ms)
         return drain.resume(config, node, now_ms)
 
@@ -184,30 +184,21 @@ class NodeHandler(Handler):
     @makes(api.node.confirm_down)
     def confirm_down(self, name: str) -> Update:
         node = self.node(name)
-        if refusal := survivor_refusal(self.config, self.access.view(), node, confirming=True):
-            raise Refused(refusal)
+        raise_if_refused(survivor_refusal(self.config, self.access.view(), node, confirming=True))
         return updates.ConfirmNodeDown(node=node.id)
 
     @makes(api.node.fence)
     def fence(self, name: str) -> fencing.Fenced:
         node = self.node(name)
         if node.id == self.access.node_id():
-            raise Refused(
-                reports.bad_argument(
-                    "Node {node} cannot fence itself; run the command on another node.", node=node.name
-                )
-            )
-        if refusal := survivor_refusal(self.config, self.access.view(), node, confirming=False):
-            raise Refused(refusal)
+            raise BadArgument("Node {node} cannot fence itself; run the command on another node.", node=node.name)
+        raise_if_refused(survivor_refusal(self.config, self.access.view(), node, confirming=False))
         if not self.config.fence_devices_of(node.id):
             raise Refused(reports.no_fence_device(node.name))
         if self.in_batch:
             message = f"Fencing {node.name} cannot be simulated or undone, so request it on its own; nothing was done."
             raise ClusterError("cannot-suppose", message)
-        done = fencing.fence_manually(self.access, self.config, node, self.author)
-        if isinstance(done, Report):
-            raise Refused(done)
-        return done
+        return raise_if_refused(fencing.fence_manually(self.access, self.config, node, self.author))
 
     def execute(self, update: object, request: RequestId | None) -> Report | None:
         """Execute an update. If a node was already powered off, the refusal says so."""

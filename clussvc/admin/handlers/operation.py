@@ -11,14 +11,23 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from clussvc import api
-from clussvc.admin.handlers.base import Exposed, Handler, Refused, answers, checked_arguments, makes, starts
+from clussvc.admin.handlers.base import (
+    BadArgument,
+    Exposed,
+    Handler,
+    Refused,
+    answers,
+    checked_arguments,
+    makes,
+    starts,
+)
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, R, Start, StartType, plain
 from clussvc.global_update.apply.operations import operation_not_found
 from clussvc.global_update.updates import CancelOperation, StartOperation, Update
 from clussvc.model.ids import RequestId
 from clussvc.model.operations import OPERATIONS_LEVEL, Operation, find_operation
-from clussvc.model.reports import Report, bad_argument, needs_level
+from clussvc.model.reports import Report, needs_level
 from clussvc.operations.rows import operation_row, required_role
 
 if TYPE_CHECKING:
@@ -39,7 +48,7 @@ class OperationHandler(Handler):
     @answers(api.operation.wait)
     def wait(self, number: int, wait_ms: int = 0, version: int | None = None) -> OperationRow:
         if wait_ms < 0:
-            raise Refused(bad_argument("Give a wait of 0 ms or more."))
+            raise BadArgument("Give a wait of 0 ms or more.")
         until_s = time.monotonic() + min(wait_ms, POLL_WAIT_MS_MAX) / 1_000
         while True:
             # Read the index first, so that an entry applied in the meantime ends the wait below.
@@ -56,9 +65,7 @@ class OperationHandler(Handler):
 
         declared = self.declaration(start.object, start.method)
         if not isinstance(declared, StartType):
-            raise Refused(
-                bad_argument("{name} does not start an operation.", name=f"{start.object}.{start.method}"[:80])
-            )
+            raise BadArgument("{name} does not start an operation.", name=f"{start.object}.{start.method}"[:80])
         arguments = plain(checked_arguments(declared, start.args, start.kwargs))
         return _planned(self, declared, arguments, planning.preview)
 

@@ -7,11 +7,11 @@ import re
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from clussvc.admin.handlers.base import Handler, Refused
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.requests import Plain
 from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.model.messages import Message
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 
 if TYPE_CHECKING:
     from clussvc.operations.cluster import Cluster
@@ -57,7 +57,7 @@ def ask_node(handler: Handler, node: str, question: Plain) -> Plain:
 def ask_job(handler: Handler, node: str, job_id: str, **more: Any) -> Plain:
     """Return the state of a job; see :func:`clussvc.service.queries.jobs.answer_job` for ``more``."""
     if not re.fullmatch(r"[0-9a-f]{8,64}", job_id):
-        raise Refused(bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
+        raise BadArgument("A job id consists of 8 to 64 hexadecimal digits.")
     word = handler.manifest.word if handler.manifest else ""
     question = {"topic": JOB_TOPICS.get(word, JOB_TOPIC), "id": job_id, "package": word, **more}
     return dict(ask_node(handler, handler.node(node).name, question)["state"])
@@ -68,4 +68,4 @@ def json_object(text: str) -> Plain:
     try:
         return dict(json.loads(text))
     except (ValueError, TypeError):
-        raise Refused(bad_argument("The arguments of a job must be a JSON object.")) from None
+        raise BadArgument("The arguments of a job must be a JSON object.") from None

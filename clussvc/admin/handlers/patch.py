@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Final, cast
 
 from clussvc import api
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid
-from clussvc.admin.handlers.base import Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
 from clussvc.admin.impact import consequences
-from clussvc.api.requests import plain
+from clussvc.api.requests import encoded
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.rules.patching import next_window, patch_report, window_obstacle, window_row
 from clussvc.diagnostics.validate.host.needs import node_needs
@@ -23,7 +23,7 @@ from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.patching.runs import ACTIONS, PATCH_TOPIC, due_window, failed_before, patch_runs
 from clussvc.model.patching.settings import PatchSettings, patch_settings, shown_settings
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
 from clussvc.resources.alternatives import without_spares
 from clussvc.resources.hooks.calls import CallHook
@@ -76,10 +76,10 @@ class PatchHandler(Handler):
         try:
             chosen = patch_settings(config, settings)
         except ValueError as error:
-            raise Refused(bad_argument("{problem}.", problem=str(error))) from None
+            raise BadArgument("{problem}.", problem=str(error)) from None
         named = config.nodes if nodes is None else {node.id: node for node in map(self.node, nodes)}
         if not named:
-            raise Refused(bad_argument("The list of nodes is empty. Name at least one, or leave the list out."))
+            raise BadArgument("The list of nodes is empty. Name at least one, or leave the list out.")
         order = moves.patch_order(config, named.values(), self.access.view().coordinator)
         question: dict[str, object] = {
             "topic": PATCH_TOPIC,
@@ -106,14 +106,14 @@ class PatchHandler(Handler):
             "state": node.state.value,
             "left_over": moves.is_left_over(node),
             "host": cast("PatchHost", facts),
-            "obstacles": plain([*self._obstacles(node, reboots=reboots)]),
+            "obstacles": [*map(encoded, self._obstacles(node, reboots=reboots))],
             "moves": [],
             "stops": [group.name for group in moves.wanted_groups(self.config, node) if group.instance_of is not None],
         }
 
     @answers(api.patch.obstacles)
     def obstacles(self, name: str, reboots: bool = True) -> list[PatchObstacle]:
-        return cast("list[PatchObstacle]", plain([*self._obstacles(self.node(name), reboots=reboots)]))
+        return [*map(encoded, self._obstacles(self.node(name), reboots=reboots))]
 
     def _obstacles(self, node: Node, *, reboots: bool) -> Iterator[Obstacle]:
         if not node.up or node.stopping:
@@ -162,7 +162,7 @@ class PatchHandler(Handler):
 
     @answers(api.patch.failures)
     def failures(self, since_ms: int = 0) -> list[PatchFailure]:
-        return cast("list[PatchFailure]", plain([*failures.failures_since(self.config, since_ms)]))
+        return [*map(encoded, failures.failures_since(self.config, since_ms))]
 
     @answers(api.patch.failbacks)
     def failbacks(self, name: str, groups: list[str] | None = None, wait_s: int = 0) -> list[str]:

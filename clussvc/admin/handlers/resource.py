@@ -9,7 +9,7 @@ from clussvc import api
 from clussvc.admin.checks.change_effects import reload_refusal
 from clussvc.admin.checks.checkpoint_paths import path_refusal
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
-from clussvc.admin.checks.network.port_rule_references import delete_update, rename_update
+from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.checks.promotion import (
     ban_refusal,
     force_refusal,
@@ -18,14 +18,13 @@ from clussvc.admin.checks.promotion import (
     with_best_placement,
 )
 from clussvc.admin.checks.type_values import with_initial_values
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
 from clussvc.admin.handlers.package import ask_job
 from clussvc.admin.handlers.support import jobs, resource_logs
 from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     common_rows,
     private_rows,
-    raise_if_refused,
     without_instances,
 )
 from clussvc.admin.list_values import comma_notes
@@ -41,7 +40,6 @@ from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
-from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.resources.figures import METRICS_TOPIC, running_on
 from clussvc.model.security.access_lists import SECURITY
@@ -71,9 +69,7 @@ class ResourceHandler(Handler):
 
     @answers(api.resource.instance)
     def instance(self, name: str, node: str) -> str:
-        found = instances.resource_instance_on(self.config, self.resource(name), self.node(node))
-        if isinstance(found, Report):
-            raise Refused(found)
+        found = raise_if_refused(instances.resource_instance_on(self.config, self.resource(name), self.node(node)))
         return found.name
 
     @answers(api.resource.properties)
@@ -149,7 +145,9 @@ class ResourceHandler(Handler):
 
     @makes(api.resource.delete)
     def delete(self, name: str) -> Update:
-        return delete_update(self.config, self.resource(name))
+        resource = self.resource(name)
+        refuse_if_followed(self.config, resource)
+        return updates.DeleteResource(resource=resource.id)
 
     @makes(api.resource.rename)
     def rename(self, name: str, new_name: str) -> Update:
@@ -178,8 +176,7 @@ class ResourceHandler(Handler):
     @makes(api.resource.reload)
     def reload(self, name: str) -> Update:
         resource = self.resource(name)
-        if refusal := reload_refusal(self.config, resource):
-            raise Refused(refusal)
+        raise_if_refused(reload_refusal(self.config, resource))
         if not resource.private.get(RELOAD_SIGNAL):
             self.notes.append(f"Resource {resource.name!r} has no {RELOAD_SIGNAL}, so only its files are written.")
         count = int(str(resource.private.get(RELOAD_REQUEST, 0)))
@@ -199,10 +196,8 @@ class ResourceHandler(Handler):
 
     @makes(api.resource.force_leader)
     def force_leader(self, name: str, node: str) -> Update:
-        if (refusal := force_refusal(self.config, self.resource(name))) is not None:
-            raise Refused(refusal)
-        if (refusal := ban_refusal(self.config, self.resource(name), self.node(node).id)) is not None:
-            raise Refused(refusal)
+        raise_if_refused(force_refusal(self.config, self.resource(name)))
+        raise_if_refused(ban_refusal(self.config, self.resource(name), self.node(node).id))
         return force_update(self.config, self.resource(name), self.node(node).id)
 
     @makes(api.resource.add_dependency)
@@ -251,15 +246,12 @@ class ResourceHandler(Handler):
             for disk in self.config.resources.values():
                 point = str(disk.private.get("MountPoint", "")) if is_disk(self.config, disk) else ""
                 if point and f"{path}/".startswith(f"{point.rstrip('/')}/"):
-                    raise Refused(
-                        bad_argument(
-                            "{path} is on the disk {disk!r} and moves with it, so it needs no checkpoint.",
-                            path=path,
-                            disk=disk.name,
-                        )
+                    raise BadArgument(
+                        "{path} is on the disk {disk!r} and moves with it, so it needs no checkpoint.",
+                        path=path,
+                        disk=disk.name,
                     )
-        if refusal := path_refusal(self.access, resource, paths, self.notes, secret=secret):
-            raise Refused(refusal)
+        raise_if_refused(path_refusal(self.access, resource, paths, self.notes, secret=secret))
         return updates.SetCheckpoints(resource=resource.id, add=tuple(paths), secret=secret)
 
     @makes(api.resource.remove_checkpoints)

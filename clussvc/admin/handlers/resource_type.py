@@ -6,15 +6,15 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from clussvc import api
-from clussvc.admin.handlers.base import Handler, Refused, answers, makes
-from clussvc.admin.handlers.support.properties import common_changes_of, private_rows, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.support.properties import common_changes_of, private_rows
 from clussvc.admin.values import private_changes
 from clussvc.admin.views import dto
 from clussvc.api.support.arguments import Assigned
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
-from clussvc.model.reports import bad_argument, type_refused
+from clussvc.model.reports import type_refused
 from clussvc.model.resources.resource_type import TypeDeclaration, for_level
 from clussvc.resources.known_types import known_types, type_names
 
@@ -75,10 +75,8 @@ class ResourceTypeHandler(Handler):
             )
             raise Refused(type_refused(type or name, reason))
         if name.casefold() != found.name.casefold():
-            raise Refused(
-                bad_argument(
-                    "The type is called {name!r} and cannot be registered under another name.", name=found.name
-                )
+            raise BadArgument(
+                "The type is called {name!r} and cannot be registered under another name.", name=found.name
             )
         register = updates.RegisterType(declaration=for_level(found, self.config.level))
         intervals = {"LooksAlivePollInterval": looks_alive_ms, "IsAlivePollInterval": is_alive_ms}

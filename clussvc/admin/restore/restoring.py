@@ -15,8 +15,8 @@ import msgspec
 
 from clussvc.admin.document import BadDocument, checked, with_secrets
 from clussvc.admin.document.layout import RESOURCES, WISH, Plain
+from clussvc.admin.document.notes import ignored_values
 from clussvc.admin.restore.differences import fixed_settings, reset_later_values, unrestored_settings
-from clussvc.admin.restore.ignored_values import ignored_values
 from clussvc.api.requests import Change
 from clussvc.global_update.object_values import NODE, POSSIBLE_OWNERS, PREFERRED_OWNERS
 from clussvc.model.config import Config
@@ -73,7 +73,7 @@ def fit_to_cluster(config: Config, document: Plain) -> tuple[Plain, list[str]]:
     ]
     if kept := reset_later_values(config, fit):
         notes.append(f"The restore keeps these values, which are not in the backup: {', '.join(kept)}.")
-    notes += ignored_values(config, fit)
+    notes += ignored_values(config, fit.get("groups", {}))
     notes += unrestored_settings(config, document[IDENTIFIERS].get(FIXED, {}))
     _drop(fit, "nodes", gone)
     devices = fit.get("fence devices") or {}

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-from clussvc.api.requests import Plain, encoded
+from clussvc.api.requests import Plain, encoded, plain
 from clussvc.compat.events import undone_change
 from clussvc.diagnostics.observed import node_state
 from clussvc.diagnostics.rules.link_problems import is_excluded
@@ -28,7 +28,7 @@ from clussvc.model.maintenance_mode import describe_all_maintenance
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import PropertyDef
 from clussvc.model.quorum import Quorum, QuorumKind
-from clussvc.model.records import HistoryEntry, ValueChange
+from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Report
 from clussvc.model.resources.conditions import DURABILITY, code_in
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
@@ -41,7 +41,7 @@ from clussvc.model.view import LiveView
 
 if TYPE_CHECKING:
     from clussvc.api.results.cluster import ClusterRow, QuorumStatus
-    from clussvc.api.results.history import ChangedValue, EventRow
+    from clussvc.api.results.history import EventRow
     from clussvc.api.results.objects import (
         DeclaredProperty,
         GroupRow,
@@ -49,7 +49,6 @@ if TYPE_CHECKING:
         PropertyRow,
         ResourceRow,
         TypeRow,
-        Value,
     )
 
 
@@ -315,7 +314,7 @@ def private_info_of(info: TypeDeclaration, known: PropertyInfo) -> DeclaredPrope
         "name": known.name,
         "kind": known.kind,
         "required": known.required,
-        "default": value_of(known.default) if known.default is not None else None,
+        "default": plain(known.default),
         "secret": known.secret,
         "minimum": known.minimum,
         "maximum": known.maximum,
@@ -332,15 +331,8 @@ def property_of(definition: PropertyDef, value: PropertyValue) -> PropertyRow:
         "name": definition.name,
         "kind": definition.kind,
         "read_only": definition.read_only,
-        "value": value_of(value),
+        "value": plain(value),
     }
-
-
-def value_of(value: PropertyValue) -> Value:
-    """Convert a property value for JSON: tuples become lists."""
-    if isinstance(value, tuple):
-        return list(value)
-    return value
 
 
 def event_of(entry: HistoryEntry) -> EventRow:
@@ -360,20 +352,8 @@ def event_of(entry: HistoryEntry) -> EventRow:
         "who": record.author.who,
         "place": record.author.place,
         "reason": record.author.why,
-        "changes": [change_of(each) for each in record.changes],
+        "changes": [*map(encoded, record.changes)],
         "undoes": undone_change(record),
-    }
-
-
-def change_of(one: ValueChange) -> ChangedValue:
-    """Describe a changed value, with the old and the new value."""
-    return {
-        "kind": one.kind,
-        "object": one.object,
-        "name": one.name,
-        "old": None if one.old is None else value_of(one.old),
-        "new": None if one.new is None else value_of(one.new),
-        "partial": one.partial,
     }
 
 

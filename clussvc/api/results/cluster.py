@@ -5,6 +5,7 @@ from typing import NotRequired, TypedDict
 from clussvc.api.requests import Encoded
 from clussvc.diagnostics.resilience import Resilience
 from clussvc.groups.reporting.what_if import WhatIf
+from clussvc.model.resources.stops import Kill
 
 Simulation = Encoded[WhatIf]
 Tolerance = Encoded[Resilience]
@@ -99,19 +100,13 @@ class QuorumStatus(_Votes):
     seen_by: dict[str, str | None]
 
 
-class KillRow(TypedDict):
-    number: int
-    message: str
-    objects: list[str]
-
-
 class StoppingResource(TypedDict):
     name: str
     timeout_ms: int
 
 
 class Stops(TypedDict):
-    kills: list[KillRow]
+    kills: list[Encoded[Kill]]
     deleted: dict[str, StoppingResource]
 
 

@@ -4,15 +4,17 @@ from typing import NotRequired, TypedDict
 
 from clussvc.api.requests import Encoded
 from clussvc.api.results.cluster import Simulation
-from clussvc.api.results.objects import NodeReply, Value
+from clussvc.api.results.objects import NodeReply
 from clussvc.diagnostics.history.availability import GroupAvailability
 from clussvc.diagnostics.history.timeline import TimelineRow
 from clussvc.groups.adoption import Adoption
 from clussvc.groups.impact.values import Impact
 from clussvc.model.problems import Problem
+from clussvc.model.records import ValueChange
 from clussvc.model.suggestions import Action
 
 AdoptionPlan = Encoded[Adoption]
+ChangedValue = Encoded[ValueChange]
 Outages = Encoded[TimelineRow]
 
 
@@ -29,15 +31,6 @@ class FindingRow(TypedDict):
     group: str
     node: str
     cause: str
-
-
-class ChangedValue(TypedDict):
-    kind: str
-    object: str
-    name: str
-    old: Value | None
-    new: Value | None
-    partial: bool
 
 
 class EventRow(TypedDict):

@@ -4,6 +4,13 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
+from clussvc.api.requests import Encoded
+from clussvc.groups.patching.checks import Obstacle
+from clussvc.groups.patching.failures import GroupFailure
+
+PatchObstacle = Encoded[Obstacle]
+PatchFailure = Encoded[GroupFailure]
+
 
 class PatchMove(TypedDict):
     """The move of a running failover group."""
@@ -11,24 +18,6 @@ class PatchMove(TypedDict):
     group: str
     source: str
     target: str
-
-
-class PatchObstacle(TypedDict):
-    """A reason why a node cannot be spared. ``group`` is empty if it concerns no single group."""
-
-    code: str
-    group: str
-    text: str
-
-
-class PatchFailure(TypedDict):
-    """A failure in a group. ``is_check`` marks a health check that also fails while its server is starting."""
-
-    group: str
-    node: str
-    at_ms: int
-    cause: str
-    is_check: bool
 
 
 class PatchedNode(TypedDict):

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from clussvc.diagnostics.snapshot import about_resource
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import replicas_of
-from clussvc.global_update.updates import Batch, MoveGroup, RemovePossibleOwner, StopNode, Update
+from clussvc.global_update.updates import MoveGroup, RemovePossibleOwner, StopNode, Update, flattened
 from clussvc.groups.switchover import running_reports
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
@@ -25,7 +25,7 @@ def switchover_findings(config: Config, groups: Collection[GroupId] = ()) -> Ite
 
 def switchover_notes(config: Config, update: Update) -> Iterator[str]:
     """Yield a warning for each such primary that the update moves."""
-    for group in dict.fromkeys(_moved_groups(config, update)):
+    for group in dict.fromkeys(group for part in flattened(update) for group in _moved_groups(config, part)):
         for resource in config.resources_of(group):
             if resource.state is ResourceState.ONLINE and (finding := _unverified(config, resource)):
                 yield finding.with_next_step
@@ -33,9 +33,6 @@ def switchover_notes(config: Config, update: Update) -> Iterator[str]:
 
 def _moved_groups(config: Config, update: Update) -> Iterator[GroupId]:
     match update:
-        case Batch():
-            for part in update.updates:
-                yield from _moved_groups(config, part)
         case MoveGroup() if update.group in config.groups and update.to != config.groups[update.group].owned:
             yield update.group
         case StopNode():

@@ -38,7 +38,7 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.model.config import Config
-from clussvc.model.ids import ClusterId, RequestId
+from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Record
 from clussvc.model.reports import Report, object_exists
 from clussvc.model.settings import RECENT_REQUESTS_MAX
@@ -85,6 +85,12 @@ def apply(config: Config | None, proposal: Proposal) -> Applied:
         refusal=refusal,
         records=_bounded(records),
     )
+
+
+def config_after(config: Config, update: Update, proposer: NodeId, at_ms: int) -> Config:
+    """Return the configuration that an update would produce, without the ids of recent requests."""
+    proposal = Proposal(request=RequestId("trial"), proposer=proposer, at_ms=at_ms, update=update)
+    return apply(replace(config, recent={}), proposal).config
 
 
 def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | None, list[Record]]:

@@ -12,6 +12,7 @@ The modules of this package match those of :mod:`clussvc.global_update.apply`. I
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from clussvc.global_update.updates.certificates import (
@@ -272,3 +273,12 @@ class Proposal:
     update: Update
     author: Author = NOBODY
     """The administrator who requested the update, from functional level 1 on."""
+
+
+def flattened(update: Update) -> Iterator[Update]:
+    """Yield the update itself, or the parts of a batch."""
+    if isinstance(update, Batch):
+        for part in update.updates:
+            yield from flattened(part)
+    else:
+        yield update

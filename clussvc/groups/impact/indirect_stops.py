@@ -6,13 +6,13 @@ from typing import Final
 
 from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import is_wanted
-from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import Batch, Proposal, RemovePossibleOwner, StopNode, Update
+from clussvc.global_update.apply.entry import config_after
+from clussvc.global_update.updates import RemovePossibleOwner, StopNode, Update, flattened
 from clussvc.groups.impact.forecast import is_running
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting.what_if import Changed, project
 from clussvc.model.config import Config, Group
-from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.ids import NodeId
 
 NOTES_MAX: Final = 10
 
@@ -46,10 +46,9 @@ def _runs(config: Config, group: Group) -> bool:
 
 def _may_stop_groups(config: Config, update: Update, now_ms: int) -> bool:
     """Return False for the many changes that need no simulation, which is slow in a large cluster."""
-    parts = update.updates if isinstance(update, Batch) else (update,)
-    if any(isinstance(part, RemovePossibleOwner | StopNode) for part in parts):
+    if any(isinstance(part, RemovePossibleOwner | StopNode) for part in flattened(update)):
         return True
-    after = apply(config, Proposal(request=RequestId("stops"), proposer=NodeId(0), at_ms=now_ms, update=update)).config
+    after = config_after(config, update, NodeId(0), now_ms)
     if not any(needs_permission(after, group) for group in after.groups.values()):
         return False
     in_transit = any(group.move is not None or group.waiting for group in after.groups.values())

@@ -3,7 +3,7 @@
 import pytest
 
 from clussvc.admin.document import changes_to, document_of, with_secrets
-from clussvc.admin.restore.ignored_values import ignored_values
+from clussvc.admin.document.notes import ignored_values
 from clussvc.global_update.updates import CreateResource, SetResourceProperties
 from clussvc.setup.recovery import without_stale_state
 from tests.cli.fake_access import FakeAccess

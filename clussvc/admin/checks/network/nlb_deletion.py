@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
 from clussvc.admin.handlers.base import Refused
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
-from clussvc.nlb.balancers import rules_following
 
 
 def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool) -> list[Resource]:
@@ -23,16 +23,7 @@ def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool
         )
         raise Refused(Report(code="dependents-exist", status=5001, message=message))
     for each in left:
-        for other, rule in rules_following(config, each):
-            if other.id not in doomed:
-                message = Message(
-                    "{name!r} cannot be deleted, because port rule '{rule}' of {other!r} follows it. First use 'nlb"
-                    " rule' to remove that rule or to set it without a resource.",
-                    name=each.name,
-                    rule=rule.title,
-                    other=other.name,
-                )
-                raise Refused(Report(code="resource-followed", status=5001, message=message))
+        refuse_if_followed(config, each, doomed)
     ordered: list[Resource] = []
     while left:
         needed = {provider for each in left for provider in each.depends_on}

@@ -1,11 +1,14 @@
-"""Updates that rename or delete a resource, taking account of NLB port rules that refer to it by name."""
+"""Renaming and deleting a resource to which NLB port rules refer by name."""
 
 from __future__ import annotations
 
-from clussvc.admin.handlers.base import Refused
+from collections.abc import Container
+
+from clussvc.admin.handlers.base import Refused, raise_if_refused
 from clussvc.global_update.apply.cluster import rename
-from clussvc.global_update.updates import Batch, DeleteResource, Rename, SetResourceProperties, Update
+from clussvc.global_update.updates import Batch, Rename, SetResourceProperties, Update
 from clussvc.model.config import Config, Resource
+from clussvc.model.ids import ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.nlb.balancers import rules_after_rename, rules_following
@@ -25,21 +28,19 @@ def rename_update(config: Config, resource: Resource, name: str) -> Update:
     if not rewrites:
         return update
     # At functional level 0 the parts of a batch are applied one by one, so a refused name must be caught here.
-    if isinstance(outcome := rename(config, update), Report):
-        raise Refused(outcome)
+    raise_if_refused(rename(config, update))
     return Batch(updates=(update, *rewrites), whole=config.level >= 1)
 
 
-def delete_update(config: Config, resource: Resource) -> Update:
-    """Return the update that deletes a resource. Raises Refused if a port rule names the resource."""
+def refuse_if_followed(config: Config, resource: Resource, also_deleted: Container[ResourceId] = ()) -> None:
+    """Refuse to delete a resource that a port rule of a remaining load balancer names."""
     followers = rules_following(config, resource) if resource.instance_of is None else []
-    if followers:
-        rules = ", ".join(f"'{rule.title}' of {balancer.name!r}" for balancer, rule in followers)
+    rules = [f"'{rule.title}' of {balancer.name!r}" for balancer, rule in followers if balancer.id not in also_deleted]
+    if rules:
         message = Message(
             "Resource {resource!r} cannot be deleted, because these port rules follow it and would accept no traffic:"
             " {rules}. First use 'nlb rule' to remove each rule or to set it without a resource.",
             resource=resource.name,
-            rules=rules,
+            rules=", ".join(rules),
         )
         raise Refused(Report(code="resource-followed", status=5001, message=message))
-    return DeleteResource(resource=resource.id)

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from clussvc.admin.handlers.base import Refused
+from clussvc.admin.handlers.base import raise_if_refused
 from clussvc.admin.values import common_changes, private_changes
 from clussvc.admin.views import dto
+from clussvc.api.requests import plain
 from clussvc.api.support.arguments import Assigned
 from clussvc.global_update.secret_values import Holder, shown_private
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.properties import common_values, kind_of
-from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ def private_rows(config: Config, holder: Holder, owner: str = "") -> list[Proper
     for name, shown in shown_private(config, holder).items():
         stored = holder.private[name]
         kind = "D" if isinstance(stored, int) else "S" if isinstance(stored, str) else "M"
-        rows.append({"name": name, "kind": kind, "read_only": False, "value": dto.value_of(shown), "object": owner})
+        rows.append({"name": name, "kind": kind, "read_only": False, "value": plain(shown), "object": owner})
     return rows
 
 
@@ -62,10 +62,3 @@ def common_changes_of(
 ) -> dict[str, Any]:
     """Convert assignments to common property changes. Raises Refused."""
     return raise_if_refused(common_changes(owner, assigned, reset))
-
-
-def raise_if_refused(changes: dict[str, Any] | Report) -> dict[str, Any]:
-    """Return the changes, or raise Refused if a report was given instead."""
-    if isinstance(changes, Report):
-        raise Refused(changes)
-    return changes

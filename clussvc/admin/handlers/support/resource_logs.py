@@ -8,20 +8,20 @@ from __future__ import annotations
 
 import base64
 import heapq
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from clussvc.admin.checks.names import resolve_name
-from clussvc.admin.handlers.base import Handler, Refused
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.compat.answers import lacks_topic
 from clussvc.global_update.instances import with_replica_groups
+from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import INSTANCE_SIGN, Node, Resource
 from clussvc.model.messages import Message, encodable
-from clussvc.model.reports import Report, bad_argument
+from clussvc.model.reports import Report
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC, LogEntry
 from clussvc.ports import ClusterAccess
 
@@ -62,8 +62,8 @@ def read_page(
 ) -> ResourceLogPage:
     """Answer ``Resource.logs``. Raises Refused."""
     if count is not None and not 0 <= count <= LAST_LINES_MAX:
-        raise Refused(bad_argument("The number of lines must be 0 to {limit}.", limit=LAST_LINES_MAX))
-    now_ms = time.time_ns() // 1_000_000
+        raise BadArgument("The number of lines must be 0 to {limit}.", limit=LAST_LINES_MAX)
+    now_ms = wall_ms()
     cursor = _decode(cursor_text) if cursor_text else _Cursor(max(since_ms, 0), {})
     count = None if cursor_text else count
     question = {
@@ -128,4 +128,4 @@ def _decode(text: str) -> _Cursor:
     try:
         return msgspec.json.decode(base64.urlsafe_b64decode(text), type=_Cursor)
     except (ValueError, msgspec.MsgspecError) as error:
-        raise Refused(bad_argument("The cursor is not valid. Pass that of the previous answer, or none.")) from error
+        raise BadArgument("The cursor is not valid. Pass that of the previous answer, or none.") from error

@@ -6,10 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin.checks.network.port_rule_references import delete_update, rename_update
+from clussvc.admin.checks.network.port_rule_references import refuse_if_followed, rename_update
 from clussvc.admin.handlers.base import Refused
 from clussvc.global_update.instances import with_instances
-from clussvc.global_update.updates import DeleteResource
 from clussvc.groups.planning.drain import drain, resume
 from clussvc.model.config import PARALLEL_TYPE, Config, Move, Resource
 from clussvc.model.ids import ResourceId
@@ -90,8 +89,8 @@ def test_rules_follow_a_renamed_resource(level: int) -> None:
     assert "My Site" in first and "My Site#2" in second
     assert "All 25 TCP Single" == third
     with pytest.raises(Refused, match="'All 80-80 TCP' of 'LB', 'All 443-443 TCP' of 'LB'"):
-        delete_update(config, config.resource_named("My Site"))
-    assert isinstance(delete_update(config, config.resource_named("LB")), DeleteResource)
+        refuse_if_followed(config, config.resource_named("My Site"))
+    refuse_if_followed(config, config.resource_named("LB"))
 
 
 @pytest.mark.parametrize(("farm_needs", "web_needs"), [((), ()), (("web",), ()), ((), ("farm",))])
