@@ -30,7 +30,7 @@ from clussvc.quorum.devices.factory import open_device
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.quorum.disk.messages import DiskLeaseRenewed
 from clussvc.setup.node_config import NodeConfig
-from clussvc.setup.quorum_choice import QuorumRequest, initiator_name, prepare
+from clussvc.setup.quorum_choice import QuorumRequest, choose, initiator_name
 
 COMMAND: Final = bytes(300)
 TURN: Final = 100
@@ -135,7 +135,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
     """Run all measurements on one disk."""
     with tempfile.TemporaryDirectory() as name:
         file = _node_config(Path(name))
-        quorum: Quorum = prepare(QuorumRequest(force=True), place, file, base_index=0, generation=0)
+        quorum: Quorum = choose(QuorumRequest(place=place, force=True), file)
         held = threading.Event()
         log = DiskLogThread(
             node_id=NodeId(1),

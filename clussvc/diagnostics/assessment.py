@@ -14,6 +14,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.problems import Health, Problem, worst
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState
+from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import LiveView
 from clussvc.resources.alternatives import is_idle
 
@@ -162,4 +163,4 @@ class Assessment:
 def _names(names: Sequence[str]) -> str:
     if len(names) > 3:
         return f"{', '.join(names[:2])} and {len(names) - 2} more groups"
-    return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
+    return joined(names)

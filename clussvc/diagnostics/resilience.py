@@ -60,13 +60,6 @@ class Resilience:
     """One sentence for each node that did not answer the readiness check, so that its last report was used."""
 
 
-def tolerates_node_failure(config: Config, *, now_ms: int) -> Resilience:
-    """Return whether all wanted groups would come online again after any one node fails. ``now_ms`` is the
-    wall clock.
-    """
-    return _combine(node_failure_problems(config, now_ms=now_ms))
-
-
 def node_failure_problems(
     config: Config, *, now_ms: int, checked: Config | None = None
 ) -> Mapping[NodeId, tuple[str, ...]]:

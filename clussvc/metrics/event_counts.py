@@ -45,15 +45,9 @@ class EventCounts:
                 break
 
     def _count(self, config: Config, event: str, name: str) -> None:
-        if event == "resource.failed":
-            resource = config.resource_named(name)
-            if resource is not None:
-                whole = config.resources[resource.instance_of] if resource.instance_of is not None else resource
-                self.failures[whole.id] += 1
-        elif event == "group.moved":
-            group = config.group_named(name)
-            if group is not None:
-                whole_group = config.groups[group.instance_of] if group.instance_of is not None else group
-                self.moves[whole_group.id] += 1
-                # If there were several moves since the last scrape, only the cause of the newest is known.
-                self.failovers[whole_group.id] += group.released_cause in FAILURES
+        if event == "resource.failed" and (resource := config.resource_named(name)):
+            self.failures[resource.instance_of or resource.id] += 1
+        elif event == "group.moved" and (group := config.group_named(name)):
+            self.moves[group.instance_of or group.id] += 1
+            # If there were several moves since the last scrape, only the cause of the newest is known.
+            self.failovers[group.instance_of or group.id] += group.released_cause in FAILURES

@@ -29,7 +29,7 @@ from clussvc.metrics.health import can_act
 from clussvc.metrics.nlb import HostStatuses, farm_families, host_families
 from clussvc.metrics.packages import exporter_families, published_families
 from clussvc.metrics.replication import replication_families
-from clussvc.metrics.status import health_gauges
+from clussvc.metrics.status import health_families
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.connection_counts import ConnectionCounts
@@ -72,7 +72,7 @@ def _built_in(data: MetricsInput) -> Iterator[Metric]:
     yield from _nodes(data)
     yield from _groups(data)
     yield from _resources(data)
-    yield from (FamilyBuilder(data.config.name).gauge(*each) for each in health_gauges(data.assessment))
+    yield from health_families(data.assessment)
     yield from replication_families(data.assessment, known=can_act(data.view))
     yield from connection_families(data.config.name, data.connections)
     yield from farm_families(data.config, known=can_act(data.view))

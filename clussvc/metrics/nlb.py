@@ -8,6 +8,7 @@ from typing import Any
 
 from prometheus_client.core import Metric
 
+from clussvc.diagnostics.status.nlb_health import open_connections
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -67,10 +68,7 @@ def host_families(cluster: str, statuses: HostStatuses) -> Iterator[Metric]:
         for rule in status["rules"]
     ]
     yield build.gauge("nlb_buckets", "Hash buckets of the port rule that this node's host owns.", "farm rule", buckets)
-    connections = [
-        (name, status["statistics"].get("open_connections", status["statistics"]["connections"]))
-        for name, status in statuses.items()
-    ]
+    connections = [(name, open_connections(status) or 0) for name, status in statuses.items()]
     yield build.gauge("nlb_connections", "Connections that this node's host tracks.", "farm", connections)
     packets = [
         (name, title, verdict, counted[verdict])

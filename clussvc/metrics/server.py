@@ -13,14 +13,13 @@ import logging
 import socket
 import threading
 import time
-from collections.abc import Iterator
 from dataclasses import replace
 from http import HTTPStatus
+from types import SimpleNamespace
 from typing import Final
 from urllib.parse import unquote, urlsplit
 
 from prometheus_client import generate_latest
-from prometheus_client.core import Metric
 
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.resilience import ResilienceCache
@@ -133,7 +132,6 @@ class _MetricsSource:
         self._access = access
         self._tally = EventCounts(access)
         self._outlook = ResilienceCache(time.monotonic)
-        self._seen: MetricsInput | None = None
 
     def text(self) -> str:
         """Return the current metrics."""
@@ -141,7 +139,7 @@ class _MetricsSource:
         config, view = self._access.config(), self._access.view()
         self._tally.catch_up(config)
         can_act = health.can_act(view)
-        self._seen = MetricsInput(
+        data = MetricsInput(
             config=(found := _assess(config, view, figures)).config,
             assessment=found,
             view=view,
@@ -152,12 +150,7 @@ class _MetricsSource:
             published=self._access.published_metrics() if can_act else {},
             balancers=local_host_statuses(self._access, config) if can_act else {},
         )
-        return generate_latest(self).decode()
-
-    def collect(self) -> Iterator[Metric]:
-        """Yield the metric families; the interface of a prometheus_client registry."""
-        assert self._seen is not None
-        return families(self._seen)
+        return generate_latest(SimpleNamespace(collect=lambda: families(data))).decode()
 
 
 def _assess(config: Config, view: LiveView, figures: ClusterFigures = NO_FIGURES) -> Assessment:

@@ -29,7 +29,7 @@ import signal
 import time
 import uuid
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -39,6 +39,7 @@ from clussvc.comms.heartbeats import KEY_BYTES
 from clussvc.comms.join_token import parse_token
 from clussvc.comms.key_ring import HISTORY_FILES
 from clussvc.comms.request import request_join
+from clussvc.configdb.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.snapshot_file import decode_snapshot
 from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.checks.names import check_name
@@ -177,8 +178,8 @@ def join_cluster(path: Path, token_text: str, file: NodeConfig) -> NodeConfig:
 def _read_reply(answer: bytes) -> dict[str, Any]:
     try:
         reply = json.loads(answer)
-    except ValueError as error:
-        raise ClusterError("join-failed", "the member's reply cannot be read", remote=True) from error
+    except ValueError:
+        reply = None
     if not isinstance(reply, dict):
         raise ClusterError("join-failed", "the member's reply cannot be read", remote=True)
     if "error" in reply:
@@ -193,19 +194,7 @@ def _as_joined(file: NodeConfig, reply: dict[str, Any], authority: bytes, cluste
             "the certificate in the reply is not signed by the cluster's certificate authority",
             remote=True,
         )
-    return NodeConfig(
-        cluster=reply["cluster"],
-        cluster_id=cluster_id,
-        node=file.node,
-        node_id=int(reply["node_id"]),
-        addresses=file.addresses,
-        port=file.port,
-        admin_port=file.admin_port,
-        data=file.data,
-        socket=file.socket,
-        parallel_starts=file.parallel_starts,
-        self_fence=file.self_fence,
-    )
+    return replace(file, cluster=reply["cluster"], cluster_id=cluster_id, node_id=int(reply["node_id"]))
 
 
 def refuse_second_cluster(path: Path, data: Path, wanted: str = "") -> None:
@@ -246,28 +235,13 @@ def write_keys(
 
 def write_bootstrap(file: NodeConfig, bootstrap: Bootstrap) -> None:
     """Write birth.json."""
-    found = bootstrap.found
     content = {
         "profile": bootstrap.profile,
         "members": {str(n): member for n, member in bootstrap.members.items()},
         "joining": bootstrap.joining,
         "log_made": bootstrap.log_made,
         "quorum": quorum_to_json(bootstrap.quorum),
-        "found": None
-        if found is None
-        else {
-            "name": found.name,
-            "timing_profile": found.timing_profile,
-            "node_name": found.node_name,
-            "addresses": found.addresses,
-            "port": found.port,
-            "admin_port": found.admin_port,
-            "utc_offset_min": found.utc_offset_min,
-            "group": found.group,
-            "quorum": quorum_to_json(found.quorum) if found.quorum else None,
-            "level": found.level,
-            "types": codec.to_plain(found.types),
-        },
+        "found": _found_to_json(bootstrap.found) if bootstrap.found else None,
     }
     write_atomically(file.data / "birth.json", json.dumps(content, indent=2).encode(), mode=0o600)
 
@@ -298,6 +272,11 @@ def read_bootstrap(file: NodeConfig) -> Bootstrap:
         ) from error
 
 
+def _found_to_json(found: CreateCluster) -> dict[str, Any]:
+    quorum = quorum_to_json(found.quorum) if found.quorum else None
+    return {**asdict(replace(found, types=())), "quorum": quorum, "types": codec.to_plain(found.types)}
+
+
 def _read_found(found: dict[str, Any]) -> CreateCluster:
     quorum = quorum_from_json(found["quorum"]) if found.get("quorum") else None
     types = tuple(codec.from_plain(TypeDeclaration, each) for each in found.get("types", ()))
@@ -315,6 +294,12 @@ def quorum_from_json(content: dict[str, Any] | None) -> Quorum:
     Raises ValueError or TypeError for invalid content.
     """
     return Quorum(**{**content, "kind": QuorumKind(content["kind"])}) if content else Quorum()
+
+
+def read_database(file: NodeConfig) -> tuple[int, Config] | None:
+    """Read this node's copy of the configuration and its log index, while no service runs. Raises ClusterError."""
+    with contextlib.closing(SqliteConfigStore(file.database)) as store:
+        return store.load()
 
 
 def read_initial_snapshot(file: NodeConfig, quorum: Quorum) -> tuple[int, Config] | None:

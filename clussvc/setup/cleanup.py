@@ -31,14 +31,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.configdb.store import SqliteConfigStore
 from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.linux.files import sync_directory, write_atomically
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.quorum.majority import is_majority
-from clussvc.setup.bootstrap import read_bootstrap, service_lock
+from clussvc.setup.bootstrap import read_bootstrap, read_database, service_lock
 from clussvc.setup.clone_check import CLONE_NAME
 from clussvc.setup.leftovers import remove_guards, terminate_resources
 from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE, NodeConfig, cleanup_marker, read_node_config
@@ -329,11 +328,7 @@ def _last_known(file: NodeConfig) -> Config | None:
     if not file.database.exists():
         return None
     with contextlib.suppress(ClusterError):
-        store = SqliteConfigStore(file.database)
-        try:
-            stored = store.load()
-        finally:
-            store.close()
+        stored = read_database(file)
         return stored[1] if stored is not None else None
     return None
 

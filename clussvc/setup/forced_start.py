@@ -29,7 +29,6 @@ from clussvc import codec
 from clussvc.comms.key_ring import member_contexts
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.comms.wire import FrameKind
-from clussvc.configdb.store import SqliteConfigStore
 from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
 from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
@@ -45,7 +44,7 @@ from clussvc.model.tags import tagged
 from clussvc.quorum.change_notice import CHUNK_BYTES, GenerationNotice, StateAssembler, StateChunk, split_state
 from clussvc.quorum.disk.owner import RESET_INDEX_JUMP
 from clussvc.quorum.force_quorum import ForceQuorumElection, Offer
-from clussvc.setup.bootstrap import BOOT_S_MAX, Bootstrap, read_initial_snapshot, write_bootstrap
+from clussvc.setup.bootstrap import BOOT_S_MAX, Bootstrap, read_database, read_initial_snapshot, write_bootstrap
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import LOST_NAME, OVERRULED_NAME, RollbackDetector
 
@@ -91,11 +90,7 @@ def read_stored(file: NodeConfig, bootstrap: Bootstrap) -> StoredState:
     """
     if bootstrap.quorum.replicated:
         return _from_log(file, bootstrap)
-    store = SqliteConfigStore(file.database)
-    try:
-        stored = store.load()
-    finally:
-        store.close()
+    stored = read_database(file)
     if stored is None or stored[1].quorum.generation < bootstrap.quorum.generation:
         stored = read_initial_snapshot(file, bootstrap.quorum)
     if stored is None:
@@ -139,11 +134,7 @@ def reset_log(file: NodeConfig, bootstrap: Bootstrap) -> tuple[Bootstrap, str]:
     try:
         _from_log(file, bootstrap)
     except ClusterError as damage:
-        store = SqliteConfigStore(file.database)
-        try:
-            copy = store.load()
-        finally:
-            store.close()
+        copy = read_database(file)
         if copy is None:
             raise
         index, config = copy
@@ -300,13 +291,8 @@ class ForceQuorumNegotiation:
 
     def run(self) -> Bootstrap:
         """Negotiate until this node may start."""
-        own = self._forcing.own
         if not self._others:
-            return _begin(
-                self._node_config,
-                self._bootstrap,
-                _initial_snapshot(self._node_config, self._stored, frozenset(own.listed)),
-            )
+            return begin_alone(self._node_config, self._bootstrap, self._stored)
         streams = self._streams()
         streams.start()
         try:
@@ -321,12 +307,8 @@ class ForceQuorumNegotiation:
         own, bootstrap, log_at_s, send_at_s = self._forcing.own, self._bootstrap, 0.0, 0.0
         while True:
             with self._lock:
-                chosen, later, snapshot, started = (
-                    self._forcing.chosen,
-                    self._later,
-                    self._snapshot,
-                    dict(self._started),
-                )
+                chosen, later = self._forcing.chosen, self._later
+                snapshot, started = self._snapshot, dict(self._started)
             if snapshot is None and later:
                 log.warning("quorum.forced", because="a listed node already takes part in the new log")
                 return bootstrap

@@ -21,7 +21,7 @@ from __future__ import annotations
 import ipaddress
 import json
 import tomllib
-from dataclasses import dataclass, fields
+from dataclasses import asdict, dataclass, fields
 from pathlib import Path
 from typing import Any
 
@@ -187,18 +187,6 @@ def _texts(path: Path, key: str, value: object) -> tuple[str, ...]:
 
 def write_node_config(path: Path, file: NodeConfig) -> None:
     """Write the file atomically, readable only by its owner."""
-    lines = [
-        f"cluster = {json.dumps(file.cluster)}",
-        f"cluster_id = {json.dumps(file.cluster_id)}",
-        f"node = {json.dumps(file.node)}",
-        f"node_id = {file.node_id}",
-        f"addresses = {json.dumps(list(file.addresses))}",
-        f"port = {file.port}",
-        f"admin_port = {file.admin_port}",
-        f"data = {json.dumps(str(file.data))}",
-        f"socket = {json.dumps(str(file.socket))}",
-        f"parallel_starts = {file.parallel_starts}",
-        f"self_fence = {json.dumps(list(file.self_fence))}",
-        *([f"quorum_device = {json.dumps(file.quorum_device)}"] if file.quorum_device else []),
-    ]
-    write_atomically(path, ("\n".join(lines) + "\n").encode(), mode=0o600)
+    values = {key: value for key, value in asdict(file).items() if key != "quorum_device" or value}
+    lines = (f"{key} = {json.dumps(value, default=str)}\n" for key, value in values.items())
+    write_atomically(path, "".join(lines).encode(), mode=0o600)

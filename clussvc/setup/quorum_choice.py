@@ -148,11 +148,22 @@ def choose(
     if kind is not None:
         return Quorum(kind=kind, generation=generation)
     locations = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.path for facts in candidates()]
-    for location in locations:
-        return prepare(
-            wanted, location, file, base_index=base_index, generation=generation, present=present, pause=pause
-        )
-    return Quorum(kind=QuorumKind.LOCAL, generation=generation)
+    if not locations:
+        return Quorum(kind=QuorumKind.LOCAL, generation=generation)
+    location = locations[0]
+    if present is not None and present.on_disk and location == present.device:
+        # This is the current quorum disk. Its owner has it open, and examining it would only interfere.
+        return present
+    created = _is_new_file(location)
+    if created:
+        create_file(location, NEW_FILE_BYTES)
+    try:
+        return _prepare(wanted, location, file, base_index, generation, present, pause)
+    except ClusterError:
+        if created:
+            with contextlib.suppress(OSError):
+                Path(location).unlink()
+        raise
 
 
 def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *, base_index: int) -> Quorum:
@@ -179,40 +190,7 @@ def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *
     return chosen
 
 
-def prepare(
-    wanted: QuorumRequest,
-    location: str,
-    file: NodeConfig,
-    *,
-    base_index: int,
-    generation: int,
-    present: Quorum | None = None,
-    pause: Callable[[float], None] = time.sleep,
-) -> Quorum:
-    """Prepare the disk at ``location`` for this cluster: clear the slots, then write the superblock.
-
-    The disk is examined first (:mod:`clussvc.setup.quorum_suitability`); ``pause`` sleeps for a number of seconds. A
-    disk that this cluster has prepared for the same generation and never used is accepted unchanged, because the change
-    that it was prepared for may have an unknown outcome and still be committed.
-
-    Raises ClusterError like :func:`choose`.
-    """
-    if present is not None and present.on_disk and location == present.device:
-        # This is the current quorum disk. Its owner has it open, and examining it would only interfere.
-        return present
-    created = _is_new_file(location)
-    if created:
-        create_file(location, NEW_FILE_BYTES)
-    try:
-        return _prepare_existing(wanted, location, file, base_index, generation, present, pause)
-    except ClusterError:
-        if created:
-            with contextlib.suppress(OSError):
-                Path(location).unlink()
-        raise
-
-
-def _prepare_existing(
+def _prepare(
     wanted: QuorumRequest,
     location: str,
     file: NodeConfig,
@@ -221,6 +199,12 @@ def _prepare_existing(
     present: Quorum | None,
     pause: Callable[[float], None],
 ) -> Quorum:
+    """Prepare the disk at ``location`` for this cluster: clear the slots, then write the superblock.
+
+    The disk is examined first (:mod:`clussvc.setup.quorum_suitability`); ``pause`` sleeps for a number of seconds. A
+    disk that this cluster has prepared for the same generation and never used is accepted unchanged, because the change
+    that it was prepared for may have an unknown outcome and still be committed.
+    """
     if problem := maps.single_path_problem(location):
         raise ClusterError("device-unsuitable", problem)
     facts = examine(location)

@@ -8,7 +8,7 @@ from clussvc.admin.checks import quorum_checks
 from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.roles import Caller, Role
-from clussvc.diagnostics.resilience import tolerates_node_failure
+from clussvc.diagnostics.resilience import tolerates_failure
 from clussvc.global_update.updates import SetWitness
 from clussvc.model.errors import ClusterError
 from tests.cli.fake_access import FakeAccess
@@ -73,7 +73,7 @@ def test_below_level_2_the_nodes_are_queried_about_the_witness(monkeypatch):
     two = {key: node for key, node in config.nodes.items() if node.name != "NODE3"}
     config = replace(config, level=1, nodes=two, witness=replace(config.witness, opened=config.voters_version))
     monkeypatch.setattr(access, "config", lambda: config)
-    assert tolerates_node_failure(quorum_checks.config_with_access(access), now_ms=0).safe
+    assert tolerates_failure(quorum_checks.config_with_access(access), "node", now_ms=0).safe
 
     access.replies["NODE2"] = {"trouble": "it is not mounted"}
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.diagnostics.resilience import tolerates_node_failure
+from clussvc.diagnostics.resilience import tolerates_failure
 from clussvc.model.levels import LEVEL_MAX
 from tests.simulation.components.machine import Machine
 from tests.simulation.faults.cloned_disks import DETECTION_MS, disk_of, fork, isolate
@@ -63,7 +63,7 @@ def test_a_restore_that_overwrites_only_the_log_is_noticed(world: World) -> None
 def test_a_standby_reports_a_disk_that_it_could_not_take_over(world: World, fault: str) -> None:
     owner, standby = roles(world)
     disk = disk_of(world)
-    assert tolerates_node_failure(world.config, now_ms=0).safe
+    assert tolerates_failure(world.config, "node", now_ms=0).safe
     if fault == "unreachable":
         disk.cut_off.add(standby.id)
     elif fault == "hanging":
@@ -73,11 +73,11 @@ def test_a_standby_reports_a_disk_that_it_could_not_take_over(world: World, faul
 
     world.run_until(lambda: bool(world.config.nodes[standby.id].quorum_trouble), limit_ms=4_000)
 
-    (reason,) = tolerates_node_failure(world.config, now_ms=0).because
+    (reason,) = tolerates_failure(world.config, "node", now_ms=0).because
     assert reason.startswith(f"Without {owner.name}, {standby.name} cannot use the quorum disk")
     disk.cut_off.clear()
     disk.private.clear()
-    world.run_until(lambda: tolerates_node_failure(world.config, now_ms=0).safe, limit_ms=10_000)
+    world.run_until(lambda: tolerates_failure(world.config, "node", now_ms=0).safe, limit_ms=10_000)
 
 
 def test_an_isolated_standby_does_not_take_over_a_copy(world: World) -> None:

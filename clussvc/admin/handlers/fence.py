@@ -26,7 +26,7 @@ from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import FenceDeviceId
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.properties import common_changes, kind_of, private_changes
+from clussvc.model.properties import common_changes, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import looks_secret
 
@@ -197,5 +197,5 @@ def _with_parameters(device: FenceDevice, changes: Mapping[str, PropertyValue | 
 
 def _with_common(device: FenceDevice, changes: Mapping[str, PropertyValue | None], level: int) -> FenceDevice:
     """Return the device with its common properties after these changes. ``apply`` refuses invalid ones."""
-    attributes = common_changes(kind_of(device), "", changes, level=level)
+    attributes: dict[str, Any] | Report = common_changes(kind_of(device), "", changes, level=level)
     return device if isinstance(attributes, Report) else replace(device, **attributes)

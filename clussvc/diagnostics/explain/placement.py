@@ -35,6 +35,8 @@ from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
 
+Uptimes = Mapping[NodeId, NodeUptime] | None
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Candidate:
@@ -61,26 +63,24 @@ class Explanation:
     policies: tuple[str, ...]
 
 
-def explain_group(
-    config: Config, group_id: GroupId, *, now_ms: int, uptimes: Mapping[NodeId, NodeUptime] | None = None
-) -> Explanation:
+def explain_group(config: Config, group_id: GroupId, *, now_ms: int, uptimes: Uptimes = None) -> Explanation:
     """Explain an existing group.
 
     ``now_ms`` is the wall clock, used for failover periods and failback windows. ``uptimes`` is used for the failback
     delay. A parallel group is explained as a whole; each of its instances can also be explained separately.
     """
     group = config.groups[group_id]
+    if group.parallel or config.instances_of(group_id):
+        return _explain_parallel(config, group, now_ms, uptimes)
     resources = list(config.resources_of(group_id))
     hosting = Hosting.of(config)
-    if group.parallel or config.instances_of(group_id):
-        return _explain_parallel(config, group, resources, hosting, now_ms, uptimes)
     return Explanation(
         group=group.name,
         owner=_owner(config, group),
         because=_because(group),
         candidates=tuple(_candidates(config, group, resources, hosting, now_ms)),
         next=_next_owner_text(config, group, resources, hosting, now_ms),
-        policies=tuple(_policies(config, group, resources, hosting, now_ms, uptimes)),
+        policies=tuple(_policies(hosting, group, resources, now_ms, uptimes)),
     )
 
 
@@ -118,30 +118,22 @@ def _candidates(
             yield Candidate(node=name, able=True, words=f"{name} owns it{preference}{lost}")
             continue
         reason = obstacle(config, group, node, resources=resources, hosting=hosting)
-        if reason is None and site_obstacle(config, group, node) is not None:
-            words = f"{name} can take it only by a manual move, because SiteFailover is manual{preference}"
-            yield Candidate(node=name, able=True, words=words)
-            continue
-        if reason is not None and (victims := _displaced_on(hosting, group, resources, node)):
-            words = f"{name} can take it by displacing {victims}, if no other node has room{preference}"
-            yield Candidate(node=name, able=True, words=words)
-            continue
-        if reason is not None:
-            reason = f"{name} cannot take it: {reason}" if reason.startswith("it ") else reason
-            yield Candidate(node=name, able=False, words=f"{_capitalized(reason)}{preference}")
-            continue
-        other = hosting.anti_affinity_conflict(group, node)
-        if node in avoided:
-            yield Candidate(
-                node=name, able=True, words=f"{name} can take it as a last resort: {avoided[node]}{preference}"
-            )
+        victims = "" if reason is None else _displaced_on(hosting, group, resources, node)
+        if victims:
+            words = f"{name} can take it by displacing {victims}, if no other node has room"
+        elif reason is not None:
+            words = _capitalized(f"{name} cannot take it: {reason}" if reason.startswith("it ") else reason)
+        elif site_obstacle(config, group, node) is not None:
+            words = f"{name} can take it only by a manual move, because SiteFailover is manual"
+        elif node in avoided:
+            words = f"{name} can take it as a last resort: {avoided[node]}"
         elif node in failed:
-            yield Candidate(node=name, able=True, words=f"{name} may take it, but {failed[node]}{preference}")
-        elif other is not None:
-            apart = f"{name} can take it, but hosts {config.groups[other].name} (anti-affinity)"
-            yield Candidate(node=name, able=True, words=f"{apart}{preference}")
+            words = f"{name} may take it, but {failed[node]}"
+        elif (other := hosting.anti_affinity_conflict(group, node)) is not None:
+            words = f"{name} can take it, but hosts {config.groups[other].name} (anti-affinity)"
         else:
-            yield Candidate(node=name, able=True, words=f"{name} can take it{preference}")
+            words = f"{name} can take it"
+        yield Candidate(node=name, able=reason is None or bool(victims), words=f"{words}{preference}")
 
 
 def _displaced_on(hosting: Hosting, group: Group, resources: list[Resource], node: NodeId) -> str:
@@ -210,13 +202,9 @@ def _threshold_reached_text(config: Config, allowance: FailoverAllowance) -> str
 
 
 def _policies(
-    config: Config,
-    group: Group,
-    resources: list[Resource],
-    hosting: Hosting,
-    now_ms: int,
-    uptimes: Mapping[NodeId, NodeUptime] | None,
+    hosting: Hosting, group: Group, resources: list[Resource], now_ms: int, uptimes: Uptimes
 ) -> Iterator[str]:
+    config = hosting.outlook.config
     yield from describe_constraints(hosting.outlook, group, now_ms)
     yield from filter(None, map(describe_unproven, resources if resources[1:] else ()))
     yield from describe_site_policy(config, group)
@@ -226,7 +214,7 @@ def _policies(
     yield (
         f"Failover: not allowed now; {_threshold_reached_text(config, allowance)}."
         if allowance.threshold_reached and not due
-        else _failovers_used_text(allowance)
+        else f"Failover: {allowance.because}."
     )
     if left := len(failovers_in_period(group, now_ms, of_networks=True)):
         times = "once" if left == 1 else f"{left} times"
@@ -279,10 +267,6 @@ def _failover_order(config: Config, group: Group) -> Iterator[str]:
             yield "Among the nodes that are not preferred owners, the one with the fewest groups comes first."
 
 
-def _failovers_used_text(allowance: FailoverAllowance) -> str:
-    return f"Failover: {allowance.because}."
-
-
 def _retry_text(config: Config, allowance: FailoverAllowance, now_ms: int) -> str:
     """Describe when a halted group is retried."""
     if allowance.due_ms is None or allowance.due_ms <= now_ms:
@@ -321,15 +305,8 @@ def _failback_text(config: Config, group: Group) -> str:
 # --- a parallel group as a whole ------------------------------------------------------------------------------------
 
 
-def _explain_parallel(
-    config: Config,
-    group: Group,
-    resources: list[Resource],
-    hosting: Hosting,
-    now_ms: int,
-    uptimes: Mapping[NodeId, NodeUptime] | None,
-) -> Explanation:
-    instances = config.instances_of(group.id)
+def _explain_parallel(config: Config, group: Group, now_ms: int, uptimes: Uptimes) -> Explanation:
+    resources, instances = list(config.resources_of(group.id)), config.instances_of(group.id)
     instance_by_node = {each.owned: each for each in instances if each.owned is not None}
     candidates: list[Candidate] = []
     spare: list[str] = []
@@ -351,7 +328,7 @@ def _explain_parallel(
         because=_instance_count_text(config, group, resources),
         candidates=tuple(candidates),
         next=_spare_nodes_text(spare),
-        policies=tuple(_policies_of_instances(config, group, instances, hosting, now_ms, uptimes)),
+        policies=tuple(_policies_of_instances(config, group, now_ms, uptimes)),
     )
 
 
@@ -386,16 +363,10 @@ def _spare_nodes_text(spare: list[str]) -> str:
     return f"An instance that exhausts its restarts, or whose node fails, moves to a spare node: {', '.join(spare)}."
 
 
-def _policies_of_instances(
-    config: Config,
-    group: Group,
-    instances: list[Group],
-    hosting: Hosting,
-    now_ms: int,
-    uptimes: Mapping[NodeId, NodeUptime] | None,
-) -> Iterator[str]:
+def _policies_of_instances(config: Config, group: Group, now_ms: int, uptimes: Uptimes) -> Iterator[str]:
+    hosting = Hosting.of(config)
     yield from describe_constraints(hosting.outlook, group, now_ms)
-    for each in instances:
+    for each in config.instances_of(group.id):
         if (wait := wait_of(config, each, now_ms)) is not None:
             yield f"{each.name} {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
         allowance = failover_allowance(each, now_ms)

@@ -53,6 +53,12 @@ def likely_cause(resource: str, entries: Sequence[HistoryEntry], failure_cursor:
     return max(suspects, key=lambda each: (_is_mentioned(each), each.entry.cursor), default=None)
 
 
+def standing_cause(resource: str, entries: Sequence[HistoryEntry]) -> Suspect | None:
+    """Return the likely cause of the resource's latest failure to start, if that change is still in effect."""
+    suspect = likely_cause(resource, entries, entries[-1].cursor) if entries else None
+    return None if suspect is None or suspect.superseded else suspect
+
+
 def _starts(states: Sequence[HistoryEntry]) -> Iterator[tuple[HistoryEntry, bool]]:
     """Yield the event that ended each start, and whether the start succeeded. A program that exits at once has not."""
     for at, entry in enumerate(states):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from clussvc.diagnostics.history.causes import likely_cause
+from clussvc.diagnostics.history.causes import standing_cause
 from clussvc.diagnostics.history.operations import related_names
 from clussvc.diagnostics.snapshot import History, SuspectedChange
 from clussvc.global_update.object_values import PRIVATE
@@ -58,9 +58,8 @@ class RecordedHistory(History):
 
     def suspected_change(self, resource: Resource) -> SuspectedChange | None:
         """Return the change that ``explain /last`` names as the likely cause."""
-        entries = self._newest([resource.name])
-        suspect = likely_cause(resource.name, entries, entries[-1].cursor) if entries else None
-        if suspect is None or suspect.superseded:
+        suspect = standing_cause(resource.name, self._newest([resource.name]))
+        if suspect is None:
             return None
         entry, change, author = suspect.entry, suspect.change, suspect.entry.record.author
         old, new = ("nothing" if each is None else repr(each) for each in (change.old, change.new))

@@ -17,7 +17,7 @@ def operation_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Yield a problem for each such operation, until it is dismissed. Patch runs have their own source."""
     config = snapshot.config
     incomplete = (operation for operation in config.operations if operation.needs_attention)
-    return (_problem(config, operation) for operation in incomplete if operation.kind not in PATCH_KINDS)
+    return (incomplete_operation(config, operation) for operation in incomplete if operation.kind not in PATCH_KINDS)
 
 
 def problems_of_other_groups(config: Config, group: str) -> list[Problem]:
@@ -26,13 +26,14 @@ def problems_of_other_groups(config: Config, group: str) -> list[Problem]:
     for operation in config.operations:
         groups = [lock.name for lock in operation.locks if lock.kind == "group"]
         if operation.needs_attention and groups and group not in groups:
-            problems.append(_problem(config, operation))
+            problems.append(incomplete_operation(config, operation))
     return problems
 
 
-def _problem(config: Config, operation: Operation) -> Problem:
+def incomplete_operation(config: Config, operation: Operation, dismiss: str = "Then dismiss this problem:") -> Problem:
+    """Return the problem of one operation. ``dismiss`` introduces the command that ends it."""
     error = operation.progress.error
-    intro = f"{operation.progress.left_behind.rstrip('.')}. Then dismiss this problem:"
+    intro = f"{operation.progress.left_behind.rstrip('.')}. {dismiss}"
     return of_cluster(config)(
         code="operation-incomplete",
         summary=f"Operation {operation.number} ({operation.description}) is incomplete",

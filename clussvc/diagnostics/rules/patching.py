@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from clussvc.diagnostics.rules.operation_problems import incomplete_operation
 from clussvc.diagnostics.rules.subjects import of_cluster
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.groups.patching.checks import service_obstacles
@@ -83,22 +85,16 @@ def window_obstacle(config: Config, now_ms: int) -> str:
 def patch_problems(snapshot: Snapshot) -> Iterator[Problem]:
     """Yield the failure of the latest run, and a window that is open but blocked."""
     config, now_ms = snapshot.config, snapshot.now_ms
-    problem = of_cluster(config)
     for run in patch_runs(config)[-1:]:
         if run.needs_attention:
             error = run.progress.error
             is_missed = error is not None and error.code == "window-missed"
-            intro = f"{run.progress.left_behind.rstrip('.')}. The next run clears this problem. To dismiss it sooner:"
-            yield problem(
-                code="operation-incomplete",
-                summary="the scheduled patch run did not start" if is_missed else f"patch run {run.number} has failed",
-                cause=error.message.rstrip(".") if error else "its clean-up failed",
-                next_step=advice(intro, "operation cancel", number=str(run.number)),
-                since_ms=run.ended_ms,
-            )
+            summary = "the scheduled patch run did not start" if is_missed else f"patch run {run.number} has failed"
+            dismiss = "The next run clears this problem. To dismiss it sooner:"
+            yield replace(incomplete_operation(config, run, dismiss), summary=summary)
     window = open_window(config, now_ms)
     if window is not None and (obstacle := window_obstacle(config, now_ms)):
-        yield problem(
+        yield of_cluster(config)(
             code="patch-window-blocked",
             summary="the patch window is open, but its run cannot start",
             cause=obstacle,

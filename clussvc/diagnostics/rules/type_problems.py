@@ -8,6 +8,7 @@ from clussvc.diagnostics.snapshot import Snapshot, listed_name
 from clussvc.model.config import Config, Node
 from clussvc.model.problems import Health, Problem
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
+from clussvc.model.user_input.phrases import joined
 
 
 def reported_problems(snapshot: Snapshot) -> Iterator[Problem]:
@@ -28,7 +29,7 @@ def unusable_types(snapshot: Snapshot) -> Iterator[Problem]:
             for group in groups:
                 affected.setdefault((group, info.name, fault), []).append(node.name)
     for (group, type_name, fault), names in affected.items():
-        nodes = " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
+        nodes = joined(names)
         yield Problem(
             code="type-unusable",
             health=Health.DEGRADED,

@@ -98,13 +98,13 @@ def _host_row(farm: Farm, host: FarmHost, status: Status) -> FarmHostRow:
         "desired": farm.properties.desired_state_of(host.node).host.name.lower(),
         "state": state,
         "serving": host.serving,
-        "connections": _open_connections(status),
+        "connections": open_connections(status),
         "because": " ".join(each.cause for each in host.problems),
         "rules": [_rule_row(farm, host, rule, status) for rule in farm.rules],
     }
 
 
-def _open_connections(status: Status) -> int | None:
+def open_connections(status: Status) -> int | None:
     """Return the number of connections that keep a host draining. A host of an earlier release counts up to 1,000."""
     statistics = status.get("statistics", {})
     count: int | None = statistics.get("open_connections", statistics.get("connections"))

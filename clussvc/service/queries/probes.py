@@ -20,7 +20,7 @@ from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.ports import ClusterAccess
 from clussvc.resources.hooks.calls import call_for_each
 from clussvc.resources.sdk.probing import can_probe, run_probes
-from clussvc.resources.types.catalogue import TypeCatalogue, built_in_type
+from clussvc.resources.types.catalogue import TypeCatalogue, built_in_type, is_built_in_name
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.second_copies import CopyDetector, SecondCopyWatch
 from clussvc.setup.leftovers import update_guards
@@ -81,7 +81,7 @@ def _probe_here(
 ) -> dict[ResourceId, Activity]:
     managed = _managed(access, run)
     name = access.config().node_name(access.node_id())
-    waiting = [each for each in probes if each.resource not in managed and _may_have_probe(inspector, each.type)]
+    waiting = [each for each in probes if each.resource not in managed and _may_have_probe(each.type)]
     found = run_probes([each for each in waiting if _is_quick(each.type)], name)
     if others := [each for each in waiting if not _is_quick(each.type)]:
         try:
@@ -95,11 +95,11 @@ def _probe_here(
     return {key: replace(each, text=redactor.redact(each.text)) for key, each in found.items()}
 
 
-def _may_have_probe(inspector: TypeInspector, type_name: str) -> bool:
+def _may_have_probe(type_name: str) -> bool:
     """Return whether a type may have a probe. Third-party types are never imported here, so only the inspector process
     knows.
     """
-    return not inspector.is_built_in(type_name) or can_probe(TypeCatalogue().find(type_name))
+    return not is_built_in_name(type_name) or can_probe(TypeCatalogue().find(type_name))
 
 
 def _managed(access: ClusterAccess, run: Path) -> set[ResourceId]:

@@ -13,7 +13,6 @@ round-trips      ``round_trips_ms`` to the other nodes, by name
 
 from __future__ import annotations
 
-import queue
 import secrets
 import threading
 from collections.abc import Callable, Mapping
@@ -22,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import codec
 from clussvc.consensus.disk.device_worker import check_identity
+from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
@@ -108,20 +108,15 @@ class QuorumQueries:
 
     def _run_check(self, check: Callable[[], None]) -> str:
         """Run a check that may hang, and return its error; empty if it passed."""
-        outcome: queue.SimpleQueue[str] = queue.SimpleQueue()
-
-        def run() -> None:
-            try:
-                check()
-                outcome.put("")
-            except ClusterError as error:
-                outcome.put(error.message)
-            finally:
-                self._waiting.release()
-
-        if self._waiting.acquire(blocking=False):
-            threading.Thread(target=run, name="quorum-check", daemon=True).start()
+        late = f"the storage has not responded for {STORAGE_TIMEOUT_S:.0f} s"
+        if not self._waiting.acquire(blocking=False):
+            return late
+        outcome = in_thread("quorum-check", check)
+        outcome.add_done_callback(lambda _: self._waiting.release())
         try:
-            return outcome.get(timeout=STORAGE_TIMEOUT_S)
-        except queue.Empty:
-            return f"the storage has not responded for {STORAGE_TIMEOUT_S:.0f} s"
+            outcome.result(STORAGE_TIMEOUT_S)
+        except TimeoutError:
+            return late
+        except ClusterError as error:
+            return error.message
+        return ""

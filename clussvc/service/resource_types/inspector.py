@@ -117,7 +117,7 @@ class TypeInspector:
     def call_hook(self, config: Config, call: HookCall, redactor: Redactor | None = None) -> Sequence[Answer]:
         """Call a hook of a type; see ``ClusterAccess.call_hook``. What a package says is redacted."""
         try:
-            if self.is_built_in(call.type):
+            if is_built_in_name(call.type):
                 return run_hook(TypeCatalogue().find(call.type), config, call)
             if not self.packages.may_define(call.type, call.hook):
                 return [Answer()] * len(call.resources)
@@ -177,10 +177,6 @@ class TypeInspector:
         known.update(zip(foreign, claims, strict=True))
         return [known[key] for key in keys]
 
-    def is_built_in(self, type_name: str) -> bool:
-        """Return whether the type is built in."""
-        return is_built_in_name(type_name)
-
     def probe(self, probes: Sequence[ResourceProbe], node_name: str) -> dict[ResourceId, Activity]:
         """Return which of these resources are active on this node. Raises ClusterError(``type-stuck``)."""
 
@@ -202,14 +198,14 @@ class TypeInspector:
         """Return the class of a built-in type that runs no administrator's code, and so may be called in the
         service.
         """
-        if not self.is_built_in(type_name):
+        if not is_built_in_name(type_name):
             return None
         found = TypeCatalogue().find(type_name)
         return None if found.runs_foreign_code else found
 
     def checker_ignores(self, type_name: str) -> frozenset[str]:
         """Return ``ResourceType.checker_ignores``."""
-        if self.is_built_in(type_name):
+        if is_built_in_name(type_name):
             return TypeCatalogue().find(type_name).checker_ignores
         known = self.packages.inventory.types.get(type_name.casefold())
         return known.checker_ignores if known else frozenset()
@@ -288,7 +284,7 @@ class TypeInspector:
 
     def suspension_summary(self, type_name: str) -> str:
         """Describe whether resources of the type can be suspended; empty if it is not installed."""
-        if self.is_built_in(type_name):
+        if is_built_in_name(type_name):
             return suspension_summary(TypeCatalogue().find(type_name))
         try:
             return str(self._ask({"ask": "suspension", "type": type_name, "values": {}})["summary"])
@@ -317,7 +313,7 @@ class TypeInspector:
         """
         positions: dict[str, list[int]] = {}
         for at, (name, *_) in enumerate(questions):
-            positions.setdefault("" if self.is_built_in(name) else name, []).append(at)
+            positions.setdefault("" if is_built_in_name(name) else name, []).append(at)
         answers: dict[int, Any] = {}
         for name, own in positions.items():
             try:
@@ -332,7 +328,7 @@ class TypeInspector:
 
     def _ask(self, question: Mapping[str, Any], limit_s: float | None = None) -> dict[str, Any]:
         """Send one request. Raises ClusterError: the error in the reply, ``type-broken`` or ``type-stuck``."""
-        if "type" in question and not self.is_built_in(question["type"]):
+        if "type" in question and not is_built_in_name(question["type"]):
             self.packages.require_usable(question["type"])
         with self._lock:
             reply = self._request(question, limit_s)

@@ -11,9 +11,11 @@ import threading
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING
 
 from clussvc.core.events import Event, WitnessChecked
+from clussvc.linux.threads import in_thread
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness import Witness
@@ -55,22 +57,12 @@ def prepare_with_timeout(
         # Each of its requests has a timeout.
         prepare_store(Witness(path=path, token=token), credential, cluster=cluster, nodes=nodes, force=force)
         return
-    outcome: list[ClusterError | None] = []
-
-    def prepare() -> None:
-        try:
-            prepare_witness(path, token, cluster=cluster, name=name, nodes=nodes, writer=writer, force=force)
-            outcome.append(None)
-        except ClusterError as error:
-            outcome.append(error)
-
-    thread = threading.Thread(target=prepare, name="witness-new", daemon=True)
-    thread.start()
-    thread.join(PREPARE_S)
-    if not outcome:
-        raise ClusterError("witness-refused", f"{path} has not responded for {PREPARE_S:.0f} s; check the share first")
-    if outcome[0] is not None:
-        raise outcome[0]
+    prepare = partial(prepare_witness, path, token, cluster=cluster, name=name, nodes=nodes, writer=writer, force=force)
+    try:
+        in_thread("witness-new", prepare).result(PREPARE_S)
+    except TimeoutError:
+        message = f"{path} has not responded for {PREPARE_S:.0f} s; check the share first"
+        raise ClusterError("witness-refused", message) from None
 
 
 class WitnessManager:

@@ -13,7 +13,7 @@ from clussvc.admin.restore import steps
 from clussvc.admin.views.health import assess
 from clussvc.diagnostics.history.outages import GroupHistory
 from clussvc.global_update.updates import RestartResources, SetResourceProperties
-from clussvc.metrics.status import health_gauges
+from clussvc.metrics.status import health_families
 from cluster_cli.commands.administration.configuration import NOTHING_CHANGED
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 from tests.cli.configuration.test_undo import CANCELLED, CONFLICT, made
@@ -165,7 +165,10 @@ def test_an_outdated_rebalance_is_refused(shop):
 
 def test_metrics_show_capacity_and_blocked_groups(shop):
     def gauges():
-        found = {name: rows for name, _, _, rows in health_gauges(assess(shop.access.config(), shop.access.view()))}
+        found = {
+            family.name.removeprefix("clussvc_"): [(*[*one.labels.values()][1:], one.value) for one in family.samples]
+            for family in health_families(assess(shop.access.config(), shop.access.view()))
+        }
         return found["node_limit"], found["node_usage"], dict(found["group_blocked"])["WEB"]
 
     shop("node NODE1 /prop Limits=slots=2", "group WEB /prop Uses=slots=1 StrictAntiAffinity=web")

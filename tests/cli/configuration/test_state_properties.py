@@ -60,7 +60,8 @@ def test_a_file_does_not_reenable_a_used_initialize_flag():
     resource_sets(access, Initialize=0)
     assert changes_to(access.config(), first, prune=True) == []
     assert [
-        "Initialize of resource 'R' was not applied" in each for each in ignored_values(access.config(), first)
+        "Initialize of resource 'R' was not applied" in each
+        for each in ignored_values(access.config(), first["groups"])
     ] == [True]
 
 

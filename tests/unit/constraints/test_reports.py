@@ -4,7 +4,7 @@ from clussvc.admin.checks.constraints import move_refusal, online_on_node
 from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.explain import present
 from clussvc.diagnostics.explain.placement import explain_group
-from clussvc.diagnostics.resilience import tolerates_node_failure
+from clussvc.diagnostics.resilience import tolerates_failure
 from clussvc.global_update import updates
 from clussvc.groups import probing, progress
 from clussvc.groups.impact.assessment import Comparison, assess
@@ -59,14 +59,14 @@ def test_stop_of_a_provider_is_risky_and_a_restart_includes_the_dependent():
 
 
 def test_failure_analysis_counts_dependents_and_displaced_groups():
-    assert tolerates_node_failure(stack().config, now_ms=0).safe
-    assert "APP would stop" in tolerates_node_failure(stack(possible=["NODE1"]).config, now_ms=0).because[1]
+    assert tolerates_failure(stack().config, "node", now_ms=0).safe
+    assert "APP would stop" in tolerates_failure(stack(possible=["NODE1"]).config, "node", now_ms=0).because[1]
 
     uses = {"A": {"Uses": "slots=1", "Priority": 3000}, "B": {"Uses": "slots=1"}}
     world = World(3, {"A": "NODE1", "B": "NODE2", "C": "NODE3"}, SLOTS | uses)
-    assert tolerates_node_failure(world.config, now_ms=0).safe
+    assert tolerates_failure(world.config, "node", now_ms=0).safe
     world.do(world.setting("C", {"Uses": "slots=1", "Priority": 1000}))
-    assert "Without NODE1, no node could take C" in tolerates_node_failure(world.config, now_ms=0).because[0]
+    assert "Without NODE1, no node could take C" in tolerates_failure(world.config, "node", now_ms=0).because[0]
     assert "by displacing C" in explain_group(world.config, "A", now_ms=0).candidates[2].words
     assert "0 of 1 slots free" in move_refusal(world.config, world.config.groups["B"], 1).message
     assert move_refusal(world.config, world.config.groups["B"], 3) is None
@@ -107,11 +107,11 @@ def test_running_service_blocks_a_start_whose_node_is_not_certain():
 def test_required_fencing_with_only_disabled_devices_tolerates_no_failure():
     world = stack()
     world.do(updates.CreateFenceDevice(device="f", name="F", node=1, agent="fence_dummy", common={"Enabled": 0}))
-    assert tolerates_node_failure(world.config, now_ms=0).safe
+    assert tolerates_failure(world.config, "node", now_ms=0).safe
 
     world.do(world.setting("cluster", {"FencingRequired": 1}))
 
-    assert "NODE1 has a disabled fence device" in tolerates_node_failure(world.config, now_ms=0).because[0]
+    assert "NODE1 has a disabled fence device" in tolerates_failure(world.config, "node", now_ms=0).because[0]
 
 
 def checked_address(**properties):

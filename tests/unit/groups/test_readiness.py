@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.diagnostics.explain.placement import explain_group
-from clussvc.diagnostics.resilience import QUICK_S, VALID_S, ResilienceCache, tolerates_node_failure
+from clussvc.diagnostics.resilience import QUICK_S, VALID_S, ResilienceCache, tolerates_failure
 from clussvc.groups.reporting.what_if import NodeDies, simulate
 from tests.unit.groups.samples import APP, N1, N2, N3, NOW_MS, SQL, cluster, group, node, resource
 
@@ -35,27 +35,27 @@ def test_unready_node_is_the_last_choice():
 
 
 def test_healthy_cluster_tolerates_a_node_failure():
-    assert tolerates_node_failure(HEALTHY, now_ms=NOW_MS).safe
-    assert tolerates_node_failure(doubting(HEALTHY, N2), now_ms=NOW_MS).safe, "NODE3 is ready"
+    assert tolerates_failure(HEALTHY, "node", now_ms=NOW_MS).safe
+    assert tolerates_failure(doubting(HEALTHY, N2), "node", now_ms=NOW_MS).safe, "NODE3 is ready"
 
 
 def test_problems_name_the_node_whose_failure_is_not_tolerated():
     """The three problems are no majority, no possible owner, and no ready node."""
     two = cluster(node(1), node(2), node(3, up=False), group("SQL", 1), resource("APP", "SQL"))
-    result = tolerates_node_failure(two, now_ms=NOW_MS)
+    result = tolerates_failure(two, "node", now_ms=NOW_MS)
     assert not result.safe and [line[:13] for line in result.because] == ["Without NODE1", "Without NODE2"]
 
     bound = cluster(group("SQL", 1), resource("APP", "SQL", possible_owners=(N1,)))
-    result = tolerates_node_failure(bound, now_ms=NOW_MS)
+    result = tolerates_failure(bound, "node", now_ms=NOW_MS)
     assert len(result.because) == 1 and result.because[0].startswith("Without NODE1, no node could take SQL: "), result
 
-    result = tolerates_node_failure(doubting(HEALTHY, N2, N3), now_ms=NOW_MS)
+    result = tolerates_failure(doubting(HEALTHY, N2, N3), "node", now_ms=NOW_MS)
     assert len(result.because) == 1 and "NODE3 is not ready for APP" in result.because[0], result
 
 
 def test_offline_group_is_not_a_single_point_of_failure():
     idle = cluster(group("SQL", 1), resource("APP", "SQL", possible_owners=(N1,), persistent_state=False))
-    assert tolerates_node_failure(idle, now_ms=NOW_MS).safe
+    assert tolerates_failure(idle, "node", now_ms=NOW_MS).safe
 
 
 def test_result_is_cached_while_the_configuration_is_unchanged(monkeypatch):

@@ -10,7 +10,7 @@ from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
 from clussvc.compat.events import is_quorum_loss, without_times
 from clussvc.diagnostics.history import absences, availability, operations, past
-from clussvc.diagnostics.history.causes import Suspect, likely_cause
+from clussvc.diagnostics.history.causes import Suspect, standing_cause
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
 from clussvc.diagnostics.history.outages import (
     FARM_HEALTH,
@@ -259,12 +259,8 @@ class EvidenceCollector:
 
     def suspects(self, resources: Iterable[str]) -> list[Suspect]:
         """Return the changes that are still in effect and probably keep these resources from starting."""
-        found = []
-        for name in resources:
-            entries = self.newest(Selection(objects=(name,)))
-            suspect = likely_cause(name, entries, entries[-1].cursor) if entries else None
-            found += [suspect] if suspect is not None and not suspect.superseded else []
-        return found
+        causes = (standing_cause(name, self.newest(Selection(objects=(name,)))) for name in resources)
+        return [suspect for suspect in causes if suspect is not None]
 
     def timeline(self, since_ms: int) -> list[TimelineRow]:
         """Return the downtimes since then."""

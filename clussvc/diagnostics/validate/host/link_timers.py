@@ -7,9 +7,10 @@ from typing import Any, Final
 
 from clussvc.diagnostics.snapshot import Answers
 from clussvc.membership.adaptive.policy import STEPS_MS, lease_floor
+from clussvc.membership.timing_advice import delay_max_ms
 from clussvc.model.config import Config
 from clussvc.model.problems import Problem, Subject
-from clussvc.model.settings import Timing, auto_timing, timing_for_lease
+from clussvc.model.settings import auto_timing, timing_for_lease
 
 _MECHANISMS: Final = {
     "miimon": ("a port loses its carrier", "lower miimon and downdelay"),
@@ -50,23 +51,18 @@ def _finding(config: Config, node: str, timer: Mapping[str, Any], *, is_bypassed
     timing, lease = config.timing, "the lease"
     if timing.adaptive:
         timing, lease = auto_timing(lease_floor(config).lease_ms), "the shortest lease"
-    text += f", and {lease} of {timing.lease_ms} ms tolerates {_tolerated_gap_ms(timing)} ms."
-    if gap_ms is not None and gap_ms <= _tolerated_gap_ms(timing):
+    text += f", and {lease} of {timing.lease_ms} ms tolerates {delay_max_ms(timing)} ms."
+    if gap_ms is not None and gap_ms <= delay_max_ms(timing):
         return subject.passed("link-timer", text)
     remedies = f"Add a second heartbeat network that does not use {timer['link']}", tuning
     remedy = ", or ".join(filter(None, remedies))
     return subject.warning("link-timer", text, remedy + _lease_advice(config, gap_ms))
 
 
-def _tolerated_gap_ms(timing: Timing) -> int:
-    """Return the lease less one interval before the gap, one after it, and one for the acknowledgement."""
-    return timing.lease_ms - 3 * timing.heartbeat_interval_ms
-
-
 def _lease_advice(config: Config, gap_ms: int | None) -> str:
     """Return the end of a remedy. No lease beyond those of ``auto`` is advised, because it slows every failover."""
     for lease_ms in range(STEPS_MS[0], STEPS_MS[-1] + 1, 100):
-        if gap_ms is not None and gap_ms <= _tolerated_gap_ms(timing_for_lease(lease_ms)):
+        if gap_ms is not None and gap_ms <= delay_max_ms(timing_for_lease(lease_ms)):
             if config.level < 2:
                 return ", or choose a slower timing profile."
             setting = f"MinimumLease={lease_ms}" if config.timing.adaptive else f"TimingProfile={lease_ms}ms"

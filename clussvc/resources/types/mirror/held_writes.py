@@ -14,12 +14,13 @@ import signal
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import Future, wait
+from concurrent.futures import wait
 from typing import Final
 
 from clussvc.linux.storage import holders, mounts
 from clussvc.linux.storage.drbd import Device
 from clussvc.linux.storage.unmounting import SHUTDOWN, WITHOUT_LOG, control_file_system
+from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
 from clussvc.resources.replicas.mirror import Disk
 from clussvc.resources.types.base import STILL_RUNNING
@@ -40,16 +41,7 @@ def unmount(
 
     Raises the errors of ``release``, and ClusterError(``still-running``).
     """
-    done: Future[None] = Future()
-
-    def run() -> None:
-        try:
-            release()
-            done.set_result(None)
-        except BaseException as error:  # noqa: BLE001 -- the caller gets it
-            done.set_exception(error)
-
-    threading.Thread(target=run, name="unmount", daemon=True).start()
+    done = in_thread("unmount", release)
     while not done.done() and not is_overdue():
         wait([done], POLL_S)
     abandoned = False

@@ -13,12 +13,12 @@ import heapq
 import itertools
 import json
 import os
-import queue
 import threading
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final, Protocol
 
+from clussvc.linux.threads import in_thread
 from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.service_log.resource_logs import LogEntry
@@ -54,21 +54,13 @@ def answer_page(access: ClusterAccess, run: Path, question: Payload) -> Payload:
     """Answer the query within TIMEOUT_S, whatever the disk does."""
     if not _readers.acquire(timeout=TURN_TIMEOUT_S):
         return {"silent": "it is busy reading logs"}
-    answers: queue.SimpleQueue[Payload] = queue.SimpleQueue()
-
-    def read() -> None:
-        try:
-            answers.put(_Page(access, run, question).read())
-        except Exception as error:  # noqa: BLE001 -- the death of a thread would end the service
-            answers.put({"silent": f"it cannot read its logs ({type(error).__name__}: {error})"})
-        finally:
-            _readers.release()
-
-    threading.Thread(target=read, name="resource-log", daemon=True).start()
+    page = in_thread("resource-log", lambda: _Page(access, run, question).read())
+    page.add_done_callback(lambda _: _readers.release())
     try:
-        return answers.get(timeout=TIMEOUT_S)
-    except queue.Empty:
+        error = page.exception(TIMEOUT_S)
+    except TimeoutError:
         return {"silent": f"reading its logs took more than {TIMEOUT_S:g} s"}
+    return {"silent": f"it cannot read its logs ({type(error).__name__}: {error})"} if error else page.result()
 
 
 class _Page:

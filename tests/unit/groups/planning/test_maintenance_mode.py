@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.diagnostics.resilience import tolerates_node_failure
+from clussvc.diagnostics.resilience import tolerates_failure
 from clussvc.global_update.updates import ConfirmNodeDown, DenyFailover, MoveGroup, SetMaintenanceMode
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import FailoverRequest
@@ -19,7 +19,9 @@ HELD = replace(CLUSTER, holds={"cluster": END_MS})
 @pytest.mark.parametrize("key", ["cluster", "node/1", f"group/{SQL}"])
 def test_group_waits_for_its_dead_owner_until_maintenance_expires(key):
     held = made(CLUSTER, SetMaintenanceMode(key=key, until_ms=END_MS))
-    assert any("is in maintenance mode until" in each for each in tolerates_node_failure(held, now_ms=NOW_MS).because)
+    assert any(
+        "is in maintenance mode until" in each for each in tolerates_failure(held, "node", now_ms=NOW_MS).because
+    )
     dead = made(held, ConfirmNodeDown(node=N1))
     assert dead.groups[SQL].owned is None
     assert (dead.group_named("WEB").owned is None) == (key != f"group/{SQL}")
