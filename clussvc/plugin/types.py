@@ -22,6 +22,7 @@ from clussvc.resources.types.base import (
     Resource,
     ResourceType,
     text_property,
+    update_warning,
 )
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
@@ -63,4 +64,5 @@ __all__ = [
     "missing",
     "package_hint",
     "text_property",
+    "update_warning",
 ]

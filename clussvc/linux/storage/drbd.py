@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import replace_file
 from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.process.programs import run_tool
 from clussvc.model.errors import ClusterError
@@ -190,10 +191,7 @@ resource {self.name} {{
         """Replace the configuration file. Raises OSError."""
         RUN_DIRECTORY.mkdir(mode=0o700, exist_ok=True)
         self._permit_file.unlink(missing_ok=True)
-        draft = self._config_file.with_suffix(".new")
-        draft.touch(mode=0o600)
-        draft.write_text(text)
-        draft.replace(self._config_file)
+        replace_file(self._config_file, text.encode(), mode=0o600)
 
     def _adm(self, *words: str) -> None:
         _must("drbdadm", "-c", str(self._config_file), *words, self.name)

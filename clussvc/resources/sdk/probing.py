@@ -19,12 +19,12 @@ from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.sdk.errors import describe_error
+from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.sdk.property_bag import PropertyBag, plain_text
 from clussvc.resources.sdk.provider import ProviderHandle, provider_in, providers_in
 from clussvc.resources.sdk.run_command import run_command
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.config_check import CheckerResult
 from clussvc.resources.types.signatures import has_parameters
 
 LIMIT_S: Final = 8.0
@@ -68,7 +68,7 @@ class ProbedResource:
         environment: Mapping[str, str] | None = None,
         user: str | int = "",
         **_: object,
-    ) -> CheckerResult:
+    ) -> FinishedCommand:
         """Run a command like ``Resource.run``. Any process that it leaves behind is killed."""
         prefix = ["env", f"--chdir={folder}", "--"]
         if user != "":
@@ -77,7 +77,7 @@ class ProbedResource:
             prefix = ["setpriv", *identity, *prefix, f"HOME={account.pw_dir}", f"USER={account.pw_name}"]
         limit_ms = max(1, min(limit_ms, round(1000 * (self._deadline_s - time.monotonic()))))
         result = run_command([*prefix, *map(str, words)], {**os.environ, **(environment or {})}, limit_ms)
-        return CheckerResult(
+        return FinishedCommand(
             status=result.status, output=(result.output + result.errors).decode(errors="replace").strip()
         )
 

@@ -11,7 +11,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.paths import addresses, remove_runtime_directory
 from clussvc.resources.type_info import complete_private
-from clussvc.resources.types.base import ResourceType
+from clussvc.resources.types.base import ResourceType, values_of
 from clussvc.resources.types.needs import missing
 
 POLL_INTERVAL_MS: Final = 25
@@ -113,10 +113,15 @@ class ServerType(ResourceType):
         return done.output
 
 
+def listed(values: Values, name: str) -> tuple[str, ...]:
+    """Return the entries of a list property as they are stored, also if they came through JSON."""
+    value: object = values.get(name)
+    return tuple(value) if isinstance(value, tuple | list) else ()
+
+
 def items(values: Values, name: str) -> tuple[str, ...]:
     """Return the non-empty entries of a list property."""
-    found = values.get(name)
-    return tuple(each.strip() for each in found if each.strip()) if isinstance(found, tuple) else ()
+    return tuple(entry.strip() for entry in listed(values, name) if entry.strip())
 
 
 def check_single_line(values: Values, *names: str) -> list[str]:
@@ -135,5 +140,4 @@ def with_port(address: str, port: int | str) -> str:
 
 def current_values(instance: ResourceType) -> dict[str, PropertyValue]:
     """Return all private properties of a type's resource, with defaults filled in."""
-    properties = instance.resource.properties
-    return complete_private(instance.info, {name: properties[name] for name in properties})
+    return complete_private(instance.info, values_of(instance.resource))

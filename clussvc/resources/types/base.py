@@ -132,7 +132,7 @@ class ResourceType(ABC):
 
     def check_again(self) -> None:
         """Validate the private properties on this node before ``online``. Raises ClusterError(``bad-property``)."""
-        values = {name: self.resource.properties[name] for name in self.resource.properties}
+        values = values_of(self.resource)
         problems = check_private(self.info, values)
         # A ``check`` with other parameters is not the entry point.
         if not problems and has_parameters(self.check, VALUES):
@@ -199,8 +199,7 @@ class ResourceType(ABC):
 
     def running_suspension_obstacle(self) -> str:
         """Like ``suspension_obstacle``, for the running resource. Override it if the instance knows better."""
-        properties = self.resource.properties
-        return suspension_obstacle_of(type(self), {name: properties[name] for name in properties})
+        return suspension_obstacle_of(type(self), values_of(self.resource))
 
     def suspend(self) -> None:  # noqa: B027 -- optional
         """Make harmless what freezing the resource's processes does not cover. They are still running.
@@ -495,6 +494,20 @@ def suspension_obstacle_of(kind: type[ResourceType], values: Mapping[str, Proper
 def text_property(resource: Resource, name: str) -> str:
     """Return a property as stripped text; empty if it is not set."""
     return str(resource.properties.get(name) or "").strip()
+
+
+def values_of(resource: Resource) -> dict[str, PropertyValue]:
+    """Return the private properties with which the resource runs."""
+    properties = resource.properties
+    return {name: properties[name] for name in properties}
+
+
+def update_warning(resource: Resource, key: str, text: str) -> None:
+    """Raise a warning with this text, or clear the warning if the text is empty."""
+    if text:
+        resource.raise_warning(key, text)
+    else:
+        resource.clear_warning(key)
 
 
 # The names under which release 0.2.0 offered these classes to resource types from packages.

@@ -10,7 +10,6 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -19,6 +18,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark
 from clussvc.model.resources.traits import DISK_KIND
+from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.types.signatures import CHECK_CONFIG, has_parameters
 
 __all__ = ["CANNOT_CHECK", "ConfigCheck", "Trial", "has_checker", "run_check"]
@@ -28,14 +28,6 @@ CHECK_TIMEOUT_S: Final = 8.0
 OUTPUT_BYTES_MAX: Final = 16_384
 PROBLEMS_MAX: Final = 20
 PROBLEM_LENGTH_MAX: Final = 1_000
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CheckerResult:
-    """The exit status of a command, and the end of its standard output and error."""
-
-    status: int
-    output: str
 
 
 class TrialProvider:
@@ -103,7 +95,7 @@ class Trial:
 
     def run(
         self, words: Sequence[str], *, user: str = "", environment: Mapping[str, str] | None = None, folder: str = ""
-    ) -> CheckerResult:
+    ) -> FinishedCommand:
         """Run a command and kill whatever it leaves in its process group.
 
         Raises ClusterError(``cannot-check``) if it cannot be started or does not finish in time.
@@ -132,7 +124,7 @@ class Trial:
                     os.killpg(process.pid, signal.SIGKILL)
                 process.wait()
             output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES_MAX))
-            return CheckerResult(status=status, output=output.read().decode(errors="replace").strip())
+            return FinishedCommand(status=status, output=output.read().decode(errors="replace").strip())
 
 
 def _account(user: str) -> pwd.struct_passwd:

@@ -21,7 +21,7 @@ from clussvc.model.resources.failures import is_timeout
 from clussvc.model.user_input.known_settings import command_line_problem
 from clussvc.model.user_input.programs import LIVENESS_CHECK, READINESS_CHECK
 from clussvc.resources.sdk.output_tail import with_output
-from clussvc.resources.types.base import Finished, Resource
+from clussvc.resources.types.base import Finished, Resource, update_warning
 from clussvc.resources.types.health.attempts import Attempts
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.remote import HttpCheck, TcpCheck
@@ -207,10 +207,7 @@ class ProgramChecks:
         return failure
 
     def _report_readiness(self, failure: str) -> None:
-        if failure:
-            self._resource.raise_warning(NOT_READY, f"it is not ready: {failure}")
-        else:
-            self._resource.clear_warning(NOT_READY)
+        update_warning(self._resource, NOT_READY, failure and f"it is not ready: {failure}")
 
     def _report_liveness(self, failure: str) -> None:
         self._failure = failure

@@ -30,7 +30,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.settings import FILES_BYTES_MAX
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, ConfigFile, files_in
 from clussvc.resources.sdk.paths import node_run_directory
-from clussvc.resources.types.application.settings import Values, account_of, text_of
+from clussvc.resources.types.application.settings import Values, account_of, in_directory
 from clussvc.resources.types.base import Resource
 
 DEFAULT_MODES: Final = {FILES: "0644", SECRET_FILES: "0600"}
@@ -44,10 +44,7 @@ def write_files(resource: Resource, values: Values) -> None:
     record = node_run_directory(resource) / "config-files" / quote(resource.base_name, safe="")
     before = read_record(record)
     written = dict(before)
-    declared = {
-        os.path.normpath(os.path.join(text_of(values, "CurrentDirectory") or "/", file.path)): (name, file)
-        for name, file in files_in(values)
-    }
+    declared = {in_directory(values, file.path): (name, file) for name, file in files_in(values)}
     user, group = account_of(values)
     try:
         for path, (name, file) in declared.items():

@@ -25,8 +25,8 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.checks import ProgramChecks, check_programs
 from clussvc.resources.types.application.file_writer import write_files
-from clussvc.resources.types.application.settings import Values, text_of, values_of
-from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property
+from clussvc.resources.types.application.settings import Values, in_directory, text_of
+from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
 from clussvc.resources.types.needs import forbidden, missing
 from clussvc.resources.value_rules import check_absolute
 
@@ -91,9 +91,9 @@ class GenericApplication(ResourceType):
         users, groups = (
             {name for name in names if name and not name.isdecimal()} for names in zip(*accounts, strict=True)
         )
-        written = {_in_directory(values, file.path) for _, file in files_in(values)}
+        written = {in_directory(values, file.path) for _, file in files_in(values)}
         located = [path for path in dict.fromkeys(_locate(values, name) for name in programs) if path not in written]
-        directory = _in_directory(values, "")
+        directory = in_directory(values, "")
         directories = [] if any(path.startswith(f"{directory}/") for path in written) else [directory]
         lacking = missing(programs=located, directories=directories, users=users, groups=groups)
         return [
@@ -208,15 +208,11 @@ class GenericApplication(ResourceType):
         return self.resource.run([program, *argv[1:]], limit_ms=limit_ms, **self._run_options())
 
 
-def _in_directory(values: Values, path: str) -> str:
-    return os.path.normpath(os.path.join(text_of(values, "CurrentDirectory") or "/", path))
-
-
 def _locate(values: Values, program: str) -> str:
     """Resolve a relative program against CurrentDirectory. A bare name is first searched in the program's PATH."""
     if program.startswith("/"):
         return program
-    local, search_path = _in_directory(values, program), settings.environment_of(values).get("PATH")
+    local, search_path = in_directory(values, program), settings.environment_of(values).get("PATH")
     if "/" in program:
         return local
     if installed := shutil.which(program, path=search_path):

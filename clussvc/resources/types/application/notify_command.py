@@ -82,9 +82,6 @@ class NotifyCommand(ResourceType):
         self._stop_due.release()
         self._process = self._start("OnOnline")
 
-    def reload(self, changed: Sequence[str]) -> None:
-        """Accept the new commands, which are read when they are due."""
-
     def offline(self) -> None:
         if self._process is not None:
             self._process.wait(self._timeout_ms())  # Keep the notifications in order.

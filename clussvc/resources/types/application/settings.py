@@ -19,9 +19,10 @@ from clussvc.model.user_input.programs import (
     RELOAD_SIGNAL,
     SECRET_ENVIRONMENT,
 )
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.application import checks
-from clussvc.resources.types.base import Resource
+from clussvc.resources.types.base import Resource, values_of
 
 Values = Mapping[str, PropertyValue]
 
@@ -81,14 +82,14 @@ SHARED_PROPERTIES: Final = (
 )
 
 
-def values_of(resource: Resource) -> dict[str, PropertyValue]:
-    """Return the properties with which the resource runs."""
-    return {name: resource.properties[name] for name in resource.properties}
-
-
 def text_of(values: Values, name: str) -> str:
     """Return a property as text; empty if it is not set."""
     return str(values.get(name, "")).strip()
+
+
+def in_directory(values: Values, path: str) -> str:
+    """Resolve a path against CurrentDirectory."""
+    return os.path.normpath(os.path.join(text_of(values, "CurrentDirectory") or "/", path))
 
 
 def account_of(values: Values) -> tuple[str, str]:
@@ -99,7 +100,7 @@ def account_of(values: Values) -> tuple[str, str]:
 
 def environment_of(values: Values) -> dict[str, str]:
     """Return the variables, including the secret ones."""
-    items = (item for name in (ENVIRONMENT, SECRET_ENVIRONMENT) for item in _items(values, name))
+    items = (item for name in (ENVIRONMENT, SECRET_ENVIRONMENT) for item in listed(values, name))
     return dict(item.partition("=")[::2] for item in items)
 
 
@@ -165,7 +166,7 @@ def problems_in(values: Values) -> Iterator[str]:
 
 def variable_problems(values: Values, name: str) -> Iterator[str]:
     """Yield a sentence for each malformed item in a list of variables."""
-    for number, item in enumerate(_items(values, name), 1):
+    for number, item in enumerate(listed(values, name), 1):
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*=[^\0]*", item):
             yield f"{name}: item {number} must be NAME=VALUE, with only letters, digits and _ in the name"
 
@@ -179,20 +180,15 @@ def _check_signal(values: Values, name: str) -> None:
 def _check_files(values: Values) -> None:
     for name in (FILES, SECRET_FILES):
         try:
-            for item in _items(values, name):
+            for item in listed(values, name):
                 parse_item(item)
         except ValueError as error:
             raise ValueError(f"{name}: {error}") from None
     seen = set()
     for name, file in files_in(values):
-        path = os.path.normpath(os.path.join(text_of(values, "CurrentDirectory") or "/", file.path))
+        path = in_directory(values, file.path)
         if path in seen:
             raise ValueError(f"{name}: {file.path} is declared twice; remove one of them")
         if path.startswith(("/proc/", "/sys/")):
             raise ValueError(f"{name}: {file.path} belongs to the kernel; give the path of an ordinary file")
         seen.add(path)
-
-
-def _items(values: Values, name: str) -> tuple[str, ...]:
-    items = values.get(name)
-    return items if isinstance(items, tuple) else ()

@@ -39,7 +39,7 @@ from clussvc.resources.sdk.server import ServerType, Values, check_single_line, 
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private
 from clussvc.resources.types.application import settings
 from clussvc.resources.types.application.checks import ProgramChecks
-from clussvc.resources.types.base import Finished, Resource
+from clussvc.resources.types.base import Finished, Resource, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.container import files as container_files
 from clussvc.resources.types.container import options as container_options
@@ -138,8 +138,7 @@ class Container(ServerType):
         """Validate the properties, but accept ineffective options. ``start`` only warns about them, so that a failover
         succeeds.
         """
-        given = {name: self.resource.properties[name] for name in self.resource.properties}
-        if problems := check_private(self.info, given) or self._errors(self.values):
+        if problems := check_private(self.info, values_of(self.resource)) or self._errors(self.values):
             raise ClusterError("bad-property", "; ".join(problems))
 
     @staticmethod

@@ -19,6 +19,7 @@ from clussvc.model.states import StateChangeReason
 from clussvc.resources.check_policy import INTERVAL_MS
 from clussvc.resources.hooks.results import Verdict
 from clussvc.resources.hooks.views import Change
+from clussvc.resources.sdk.server import current_values
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.health.attempts import Attempts
@@ -169,7 +170,7 @@ class HealthCheck(ResourceType):
         A passing check is replaced only by one that passes too, so that a mistake does not fail all nodes at once.
         """
         self.check_again()
-        values = self._current_values()
+        values = current_values(self)
         if values == self._in_use:
             return True  # The rollback of a rejected change.
         if not self._failure and needs_trial(self._in_use, values):
@@ -209,12 +210,8 @@ class HealthCheck(ResourceType):
     def looks_alive(self) -> bool:
         return not self._failure
 
-    def _current_values(self) -> Values:
-        properties = self.resource.properties
-        return complete_private(self.info, {name: properties[name] for name in properties})
-
     def _start_thread(self) -> None:
-        self._in_use = self._current_values()
+        self._in_use = current_values(self)
         check = _configured(self._in_use)
         threading.Thread(target=self._count, args=(check, self._stopping), name="check", daemon=True).start()
 

@@ -12,6 +12,7 @@ import stat
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import replace_file
 from clussvc.linux.storage import drbd
 from clussvc.linux.storage.drbd import read_superblock
 from clussvc.linux.storage.file_systems import is_write_protected, size_of
@@ -141,14 +142,4 @@ class DiskRecord:
     @staticmethod
     def _write(path: Path, text: str) -> None:
         path.parent.mkdir(exist_ok=True)
-        draft = path.with_suffix(".new")
-        with open(draft, "w", encoding="ascii") as file:
-            file.write(text)
-            file.flush()
-            os.fsync(file.fileno())
-        draft.replace(path)
-        directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)
+        replace_file(path, text.encode(), durable=True)

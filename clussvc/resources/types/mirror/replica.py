@@ -17,7 +17,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.resources.types.base import Resource, ResourceType, values_of
 from clussvc.resources.types.mirror import settings
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror
 from clussvc.resources.types.mirror.settings import Settings
@@ -110,8 +110,7 @@ class MirrorReplica(ResourceType):
         return [problem] if (problem := drbd.missing_software()) else []
 
     def _settings(self) -> Settings:
-        properties = self.resource.properties
-        return Settings.of({name: properties[name] for name in properties}, self.resource.node_name, drbd.load())
+        return Settings.of(values_of(self.resource), self.resource.node_name, drbd.load())
 
     def online(self) -> None:
         """Attach the disk. A blank disk is prepared first, and any other foreign disk is refused."""

@@ -52,18 +52,20 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS, ExclusiveClaim
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.addresses import address_of
-from clussvc.resources.cloud.settings import cloud_settings
+from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, cloud_settings
 from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
+from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.network.address_checks import address_verdicts
 from clussvc.resources.types.network.cloud.keeper import AddressKeeper
 from clussvc.resources.types.network.cloud.providers import change_problems
+from clussvc.resources.types.network.duplicate_check import CheckDuration
 from clussvc.resources.types.network.interface_check import missing_interface
-from clussvc.resources.types.network.probe_port import ProbePort, port_in
+from clussvc.resources.types.network.probe_port import PROBE_PORT_PROPERTY, ProbePort, port_in
 
 DUPLICATE_PAUSE_S: Final = 0.1
 ISOLATED_S: Final = 15.0
@@ -83,28 +85,40 @@ If the virtual address were added first it would become the interface's primary 
 would break when it moves.
 """
 
-NETWORK: Final = PropertyInfo(
-    name="Network",
-    kind="S",
-    default="",
-    doc="The network interface. If empty, the one in the same subnet, or the one with the route to a host prefix.",
-)
-DUPLICATE_CHECK: Final = PropertyInfo(
-    name="DuplicateCheck",
-    kind="D",
-    default=1,
-    maximum=1,
-    doc="1: check the network for a duplicate before adding the address. 0: do not.",
-)
-RESET_CONNECTIONS_PROPERTY: Final = PropertyInfo(
-    name=RESET_CONNECTIONS,
-    kind="D",
-    maximum=1,
-    doc="1: after a failover, reset the former owner's TCP connections (tickle ACKs). If unset or 0, clients time out.",
-    reloadable=True,
-    level=2,
+SHARED_PROPERTIES: Final = (
+    PropertyInfo(
+        name="Network",
+        kind="S",
+        default="",
+        doc="The network interface. If empty, the one in the same subnet, or the one with the route to a host prefix.",
+    ),
+    PropertyInfo(
+        name="DuplicateCheck",
+        kind="D",
+        default=1,
+        maximum=1,
+        doc="1: check the network for a duplicate before adding the address. 0: do not.",
+    ),
+    PropertyInfo(
+        name=RESET_CONNECTIONS,
+        kind="D",
+        maximum=1,
+        doc="1: after a failover, reset the former owner's TCP connections (tickle ACKs). If unset or 0, clients time "
+        "out.",
+        reloadable=True,
+        level=2,
+    ),
+    PROBE_PORT_PROPERTY,
+    *CLOUD_PROPERTIES,
 )
 CLAIMS: Final = (ExclusiveClaim(kind="address", properties=("Address",)),)
+CAPABILITIES: Final = (
+    Capability.FLOATING_ADDRESS,
+    Capability.INFRASTRUCTURE,
+    Capability.QUICK_RELEASE,
+    Capability.NEEDS_PEERS,
+    Capability.CHECKED_PER_NODE,
+)
 
 
 class Announcer(Protocol):
@@ -138,6 +152,7 @@ class AddressType(ResourceType):
         self._keeper: AddressKeeper | None = None
         self._probe_port: ProbePort | None = None
         self._changes: socket.socket | None = None
+        self._check = CheckDuration(resource)
         self._lock = threading.Lock()
         self._stopping = threading.Event()
         self._in_subnet = True
@@ -223,7 +238,7 @@ class AddressType(ResourceType):
         choice = find_interface(address, text_property(self.resource, "Network"), configured_prefix)
         check_peers_stay_reachable(address, choice, self.resource.peer_addresses)
         link, self._in_subnet = choice.link, choice.in_subnet
-        values = {name: self.resource.properties[name] for name in self.resource.properties}
+        values = values_of(self.resource)
         if port := port_in(values):
             self._probe_port = ProbePort(self.resource, port, address.version)
         # A host prefix with a probe port belongs to the load balancer, which may answer ARP for it.

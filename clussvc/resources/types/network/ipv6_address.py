@@ -18,21 +18,18 @@ from clussvc.linux.net.expiring_address import find_interface
 from clussvc.linux.net.interface_choice import InterfaceChoice
 from clussvc.linux.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, Link
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.traits import Capability
-from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, check_cloud_settings
+from clussvc.resources.cloud.settings import check_cloud_settings
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, text_property
+from clussvc.resources.types.base import text_property
 from clussvc.resources.types.network.address_base import (
+    CAPABILITIES,
     CLAIMS,
-    DUPLICATE_CHECK,
-    NETWORK,
-    RESET_CONNECTIONS_PROPERTY,
+    SHARED_PROPERTIES,
     AddressType,
     Announcer,
 )
 from clussvc.resources.types.network.cloud.providers import provider_problems
-from clussvc.resources.types.network.duplicate_check import CheckDuration
-from clussvc.resources.types.network.probe_port import PROBE_PORT_PROPERTY, port_problems
+from clussvc.resources.types.network.probe_port import port_problems
 from clussvc.resources.value_rules import check_ipv6_address
 
 
@@ -52,27 +49,13 @@ class IPv6Address(AddressType):
                 maximum=128,
                 doc="Used if the interface has no other address in the subnet. 128 if routers deliver the address.",
             ),
-            NETWORK,
-            DUPLICATE_CHECK,
-            RESET_CONNECTIONS_PROPERTY,
-            PROBE_PORT_PROPERTY,
-            *CLOUD_PROPERTIES,
+            *SHARED_PROPERTIES,
         ),
         resource_class="Network",
         claims=CLAIMS,
         version=2,
-        capabilities=(
-            Capability.FLOATING_ADDRESS,
-            Capability.INFRASTRUCTURE,
-            Capability.QUICK_RELEASE,
-            Capability.NEEDS_PEERS,
-            Capability.CHECKED_PER_NODE,
-        ),
+        capabilities=CAPABILITIES,
     )
-
-    def __init__(self, resource: Resource) -> None:
-        super().__init__(resource)
-        self._check = CheckDuration(resource)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

@@ -49,8 +49,9 @@ from clussvc.nlb.nic import interface, sysctl
 from clussvc.nlb.protocol.heartbeat import MTU_MIN
 from clussvc.resources.hooks.results import Verdict
 from clussvc.resources.hooks.views import Change
+from clussvc.resources.sdk.paths import node_run_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Process, Resource, ResourceType
+from clussvc.resources.types.base import Process, Resource, ResourceType, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.network.interface_check import missing_interface
 
@@ -357,8 +358,7 @@ class NetworkLoadBalancing(ResourceType):
     # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _instance(self) -> NlbProperties:
-        values = {name: self.resource.properties[name] for name in self.resource.properties}
-        instance, problems = read_properties(values)
+        instance, problems = read_properties(values_of(self.resource))
         if instance is None:
             raise ClusterError("bad-property", "; ".join(problems))
         return instance
@@ -442,11 +442,6 @@ class NetworkLoadBalancing(ResourceType):
         if record is not None:
             _undo(record)
             self.resource.forget()
-
-
-def node_run_directory(resource: Resource) -> Path:
-    """Return the directory of the hosts' control sockets, which is the parent of the monitors' run directories."""
-    return resource.run_folder.parent
 
 
 def _undo(record: Mapping[str, Any]) -> None:

@@ -30,8 +30,9 @@ from clussvc.model.states import StateChangeReason
 from clussvc.resources.hooks.results import Verdict
 from clussvc.resources.hooks.views import Change, ResourceView
 from clussvc.resources.sdk.paths import on_disk, private_run_directory
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.resources.types.base import Resource, ResourceType, text_property, update_warning, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.network.dns.records import VirtualServer, check_names, parse_server, parse_tsig_key
 from clussvc.resources.types.network.keytab import NETBIOS_MAX, PACKAGES, Keytab, missing_program, verify_keytab
@@ -411,14 +412,9 @@ class NetworkName(ResourceType):
         else:
             self._refused = {}
         self.resource.clear_warning("dns")
-        if self._refused:
-            self.resource.raise_warning("records", "; ".join(self._refused.values()))
-        else:
-            self.resource.clear_warning("records")
-        if taken:
-            self.resource.raise_warning("aliases", f"an alias is not published: {'; '.join(taken.values())}")
-        else:
-            self.resource.clear_warning("aliases")
+        update_warning(self.resource, "records", "; ".join(self._refused.values()))
+        aliases = "; ".join(taken.values())
+        update_warning(self.resource, "aliases", aliases and f"an alias is not published: {aliases}")
         return published
 
     def _check_next_name(self) -> None:
@@ -453,7 +449,7 @@ class NetworkName(ResourceType):
         from clussvc.resources.types.network.dns import discovery, gss_tsig, publisher, secure_publisher
 
         wanted = self._server(names)
-        servers = [found for text in self._texts("DnsServers") if (found := parse_server(text)) is not None]
+        servers = [*filter(None, map(parse_server, listed(values_of(self.resource), "DnsServers")))]
         ttl_s = int(text_property(self.resource, "HostRecordTTL") or 1200)
         if not self._secure:
             key = parse_tsig_key(text_property(self.resource, "TsigKey"))
@@ -474,24 +470,20 @@ class NetworkName(ResourceType):
 
     def _server(self, names: tuple[str, str] | None = None) -> VirtualServer:
         name, suffix = names or self._names
-        addresses = self._addresses()
-        reverse = addresses if self.resource.properties.get("PublishPTRRecords") == 1 else ()
+        addresses, values = self._addresses(), values_of(self.resource)
+        reverse = addresses if values.get("PublishPTRRecords") == 1 else ()
         return VirtualServer(
             identity=self.resource.id,
             name=name,
             suffix=suffix,
             addresses=addresses,
-            extras=(*reverse, *self._texts("Aliases"), *self._texts("Services")),
+            extras=(*reverse, *listed(values, "Aliases"), *listed(values, "Services")),
         )
 
     def _addresses(self) -> tuple[str, ...]:
         """Return the addresses to publish. When the last one has failed, they stay until the name is stopped."""
         found = self.resource.current_providers(ADDRESS_KIND) or self.resource.providers(ADDRESS_KIND)
         return tuple(str(each.Address) for each in found)
-
-    def _texts(self, name: str) -> tuple[str, ...]:
-        found = self.resource.properties.get(name) or ()
-        return found if isinstance(found, tuple) else (str(found),)
 
 
 def _names_without_keys(name: ResourceView) -> Iterator[Verdict]:

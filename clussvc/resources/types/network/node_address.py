@@ -25,14 +25,6 @@ class NodeAddress(ResourceType):
     )
     processes_only: ClassVar[bool] = True
 
-    def online(self) -> None:
-        """Do nothing: the node already has the address."""
-
-    def offline(self) -> None:
-        """Do nothing: the node keeps its address."""
-
-    terminate = offline
-
     def looks_alive(self) -> bool:
         """Return True. The cluster watches its networks itself, and moves the group if this one fails."""
         return True

@@ -18,7 +18,7 @@ from clussvc.resources.hooks.views import Change
 from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS
 from clussvc.resources.sdk.figures import read_figures
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.resources.types.base import Resource, ResourceType, values_of
 from clussvc.resources.types.postgresql.config.changes import property_verdicts
 from clussvc.resources.types.postgresql.monitoring.figures import figure_file
 from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
@@ -108,9 +108,6 @@ class PostgreSQLReader(ResourceType):
         self._meter = LagMeter()
         self._check_lag(self._published())
 
-    def offline(self) -> None:
-        """Do nothing. The replica keeps running."""
-
     def looks_alive(self) -> bool:
         """Check that the local server answers, and is the primary or streams within the limits."""
         # The replica has measured for longer than this resource, and needs no free connection.
@@ -140,7 +137,7 @@ class PostgreSQLReader(ResourceType):
 
     @property
     def _layout(self) -> ReplicaLayout:
-        return ReplicaLayout.of({name: self.resource.properties[name] for name in self.resource.properties})
+        return ReplicaLayout.of(values_of(self.resource))
 
     def _published(self) -> Figures:
         found = read_figures(figure_file(self.resource.run_folder.parent, self._layout.port))

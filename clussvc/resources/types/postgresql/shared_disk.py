@@ -36,8 +36,17 @@ from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.listening import require_free, require_listening
 from clussvc.resources.sdk.paths import addresses, on_disk
+from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import STILL_RUNNING, Finished, Process, Resource, ResourceType, text_property
+from clussvc.resources.types.base import (
+    STILL_RUNNING,
+    Finished,
+    Process,
+    Resource,
+    ResourceType,
+    text_property,
+    update_warning,
+)
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.config.changes import HOST_SERVER, property_verdicts
@@ -69,8 +78,6 @@ ARCHIVE_BACKLOG_TIMEOUT_MS: Final = 500
 """How long a stop waits for the archiver to work off its backlog. The next start archives the rest."""
 ARCHIVE_FILE_TIMEOUT_MS: Final = 10_000
 """How long it then waits for the file in progress, because many archive commands cannot overwrite a partial one."""
-WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
-"""A second loopback address. A port that is in use there is assumed to be bound to the wildcard address."""
 
 
 class PostgreSQL(ResourceType):
@@ -410,11 +417,9 @@ class PostgreSQL(ResourceType):
                 f"the rules in {names} do not move with the group, and can differ between nodes. Copy them into"
                 f" {directory}, and remove {names} from postgresql.conf"
             )
-            for key, text in (("rules", rules), ("links", next(shared_files.stray_links(directory, disks), ""))):
-                if text:
-                    self.resource.raise_warning(key, text)
-                else:
-                    self.resource.clear_warning(key)
+            stray = next(shared_files.stray_links(directory, disks), "")
+            update_warning(self.resource, "rules", rules)
+            update_warning(self.resource, "links", stray)
 
     def _disks(self) -> list[Path]:
         points = (each.properties.get("MountPoint") for each in self.resource.providers("Physical Disk"))

@@ -28,9 +28,9 @@ from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.hooks.results import HostNeeds, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types import config_check
-from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
+from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property, update_warning
 from clussvc.resources.types.service import systemctl, unit_family, unit_guard, unit_override, unit_warnings
 from clussvc.resources.types.service.init_script import InitScript, check_installed
 from clussvc.resources.types.service.systemd_unit import SystemdUnit, check_startable
@@ -253,10 +253,8 @@ class GenericService(ResourceType):
         else:
             self.resource.clear_warning(UPGRADE_WARNING)
         with contextlib.suppress(ClusterError):  # A busy systemd is no failure.
-            if absent := service.absent_members():
-                self.resource.raise_warning(MEMBERS_WARNING, f"{self._name()} runs without {absent}")
-            else:
-                self.resource.clear_warning(MEMBERS_WARNING)
+            absent = service.absent_members()
+            update_warning(self.resource, MEMBERS_WARNING, absent and f"{self._name()} runs without {absent}")
         return is_alive
 
     @classmethod
@@ -331,9 +329,7 @@ def _run(argv: Sequence[str], limit_ms: int) -> Finished:
                 "command-stuck", f"{argv[0]} did not end within {limit_ms} ms", retryable=True
             ) from error
         output.seek(0)
-        return config_check.CheckerResult(
-            status=done.returncode, output=output.read(OUTPUT_MAX).decode(errors="replace").strip()
-        )
+        return FinishedCommand(status=done.returncode, output=output.read(OUTPUT_MAX).decode(errors="replace").strip())
 
 
 def _log(text: str) -> None:

@@ -23,7 +23,7 @@ from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
-from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.resources.types.base import Resource, ResourceType, text_property, update_warning, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import smb_conf
@@ -251,10 +251,7 @@ class FileShare(ResourceType):
         if caveat := checks.write_through_caveat(values, is_installed):
             self.resource.log_warning(caveat)
         mount = _mount_of(server, self._directory()) if lines.writes_through(values) else None
-        if risk := directory_risk(mount, is_cluster_disk=self._is_on_disk()):
-            self.resource.raise_warning("durability", risk)
-        else:
-            self.resource.clear_warning("durability")
+        update_warning(self.resource, "durability", directory_risk(mount, is_cluster_disk=self._is_on_disk()))
 
     def _is_on_disk(self) -> bool:
         directory = self._directory()
@@ -329,10 +326,7 @@ class FileShare(ResourceType):
             *checks.conflicts_with_server(values, server.shares.options()),
             *checks.mixed_mac_shares(server.shares.without("fruit") if values.get("MacClients") else ()),
         ]
-        if found:
-            self.resource.raise_warning("features", "; ".join(found))
-        else:
-            self.resource.clear_warning("features")
+        update_warning(self.resource, "features", "; ".join(found))
 
     def _warn_of_unshared(self, server: SmbServer) -> None:
         displaced = server.shares.displaced(self.resource.id) if self._shared_subdirectories else {}
@@ -351,10 +345,7 @@ class FileShare(ResourceType):
                 if problem not in logged:
                     self.resource.log_warning(problem)
             for index in range(WARNINGS_MAX):
-                if index < len(texts):
-                    self.resource.raise_warning(f"{key}-{index + 1}", texts[index])
-                else:
-                    self.resource.clear_warning(f"{key}-{index + 1}")
+                update_warning(self.resource, f"{key}-{index + 1}", texts[index] if index < len(texts) else "")
 
     def client_endpoint(self) -> tuple[str, int]:
         """Return where clients connect."""
@@ -428,8 +419,7 @@ class FileShare(ResourceType):
         return self._path
 
     def _values(self) -> dict[str, PropertyValue]:
-        properties = self.resource.properties
-        given = {name: properties[name] for name in properties}
+        given = values_of(self.resource)
         if given != self._given:
             self._complete = complete_private(self.info, given)
             self._given = given

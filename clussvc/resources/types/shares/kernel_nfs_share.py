@@ -12,7 +12,7 @@ survive a failover:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -21,17 +21,15 @@ from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage.mounts import mount_at
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.hooks.results import HostNeeds, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server import current_values
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType
+from clussvc.resources.types.base import STILL_RUNNING, Resource
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.nfs.access import Kind, Level, Rule, Squash, by_precedence, from_exports
-from clussvc.resources.types.shares.nfs.changes import nfs_needs, nfs_verdicts
+from clussvc.resources.types.shares.nfs.base import NfsType
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import (
     MANAGE_GROUPS,
@@ -52,7 +50,7 @@ ALREADY_RUNNING: Final = (
 )
 
 
-class KernelNFSShare(ResourceType):
+class KernelNFSShare(NfsType):
     """An NFSv4 export served by the kernel."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
@@ -125,16 +123,6 @@ class KernelNFSShare(ResourceType):
         return problems
 
     @classmethod
-    def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Judge the directories and the lists of clients."""
-        return nfs_verdicts(change)
-
-    @classmethod
-    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
-        """Return the needs of an NFS server."""
-        return nfs_needs(resource)
-
-    @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the programs are installed and the kernel's server is not in use."""
         if problems := missing(programs=PROGRAMS):
@@ -185,10 +173,6 @@ class KernelNFSShare(ResourceType):
         """Check that the directory exists and the server runs."""
         self._directory()
         return _nfsd_is_running()
-
-    def client_endpoint(self) -> tuple[str, int]:
-        """Return where clients connect."""
-        return addresses(self.resource)[0], NFS_PORT
 
     def is_alive(self) -> bool:
         """Check that the server replies to a request. An export that 'exportfs -r' has removed is added again."""

@@ -19,7 +19,7 @@ import os
 import platform
 import signal
 import socket
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -31,13 +31,11 @@ from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
-from clussvc.resources.hooks.results import HostNeeds, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses, on_disk, private_run_directory
 from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS, current_values
 from clussvc.resources.sdk.server_checks import missing_directory
 from clussvc.resources.type_info import ResourceTypeInfo
-from clussvc.resources.types.base import Process, Resource, ResourceType
+from clussvc.resources.types.base import Process, Resource, update_warning
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import preload
@@ -45,7 +43,7 @@ from clussvc.resources.types.shares.domain.member import repair_namespaces, requ
 from clussvc.resources.types.shares.domain.tools import Tools
 from clussvc.resources.types.shares.durability import has_durable_directories
 from clussvc.resources.types.shares.nfs import domain_accounts, kerberos, version3
-from clussvc.resources.types.shares.nfs.changes import nfs_needs, nfs_verdicts
+from clussvc.resources.types.shares.nfs.base import NfsType
 from clussvc.resources.types.shares.nfs.client_names import ClientNames, check_names
 from clussvc.resources.types.shares.nfs.common import nfs_responds, server_name
 from clussvc.resources.types.shares.nfs.export_ids import Export, ExportIds
@@ -80,7 +78,7 @@ REMEDY: Final = (
 )
 
 
-class NFSShare(ResourceType):
+class NFSShare(NfsType):
     """NFS exports served by NFS-Ganesha."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
@@ -117,16 +115,6 @@ class NFSShare(ResourceType):
         except ValueError as error:
             return error.args
         return ()
-
-    @classmethod
-    def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Judge the directories and the lists of clients."""
-        return nfs_verdicts(change)
-
-    @classmethod
-    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
-        """Return the needs of an NFS server."""
-        return nfs_needs(resource)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -272,10 +260,6 @@ class NFSShare(ResourceType):
             version3.report_late_clients(self.resource)
         return True
 
-    def client_endpoint(self) -> tuple[str, int]:
-        """Return where clients connect."""
-        return addresses(self.resource)[0], NFS_PORT
-
     def is_alive(self) -> bool:
         """Check that a client can look up every share. Names and keys that are missing are only warnings."""
         if not self.looks_alive():
@@ -346,12 +330,9 @@ class NFSShare(ResourceType):
                 continue
             if not present or not ids.knows(name, path):
                 raise ClusterError("folder-not-found", f"there is no directory {path}: create it, or correct the path")
-        if gone := [f"{path} (/{name})" for name, path in shares.items() if name not in present]:
-            self.resource.raise_warning(
-                "folders", f"these directories are gone, and will be exported when they return: {', '.join(gone)}"
-            )
-        else:
-            self.resource.clear_warning("folders")
+        gone = ", ".join(f"{path} (/{name})" for name, path in shares.items() if name not in present)
+        warning = gone and f"these directories are gone, and will be exported when they return: {gone}"
+        update_warning(self.resource, "folders", warning)
         return present
 
     def _assign(self, shares: Mapping[str, Path]) -> tuple[Export, ...]:

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.server import listed
 
 SHARE_NAME_MAX: Final = 80
 """The same limit as on Windows."""
@@ -127,8 +128,7 @@ def _listed(names: Sequence[str]) -> str:
 
 def access_of(values: Mapping[str, PropertyValue]) -> AccessList:
     """Parse the property Security. Raises ValueError."""
-    fields = values.get("Security")
-    return read_access([str(field).strip() for field in fields] if isinstance(fields, tuple) else [])
+    return read_access([field.strip() for field in listed(values, "Security")])
 
 
 def global_section(

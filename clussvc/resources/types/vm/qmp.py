@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import json
-import os
 import socket
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.files import short_path
 from clussvc.model.errors import ClusterError
 
 SOCKET: Final = "qmp.sock"
@@ -17,17 +17,15 @@ LINE_BYTES_MAX: Final = 1 << 20
 
 def open_session(directory: Path, name: str) -> socket.socket:
     """Open a QMP session at the named socket, ready for commands and events. Raises OSError."""
-    near = os.open(directory, os.O_PATH)  # The path of a socket must be short.
     session = socket.socket(socket.AF_UNIX)
     try:
         session.settimeout(TIMEOUT_S)
-        session.connect(f"/proc/self/fd/{near}/{name}")
+        with short_path(directory, name) as address:
+            session.connect(address)
         session.sendall(b'{"execute": "qmp_capabilities"}\n')
     except OSError:
         session.close()
         raise
-    finally:
-        os.close(near)
     return session
 
 

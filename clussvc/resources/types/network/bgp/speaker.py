@@ -20,7 +20,7 @@ from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort
 from clussvc.resources.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.server import ServerType, Values, items
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
-from clussvc.resources.types.base import Resource
+from clussvc.resources.types.base import Resource, update_warning
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.network.bgp import control
 from clussvc.resources.types.network.bgp.bird_conf import speaker_config
@@ -153,10 +153,9 @@ class BgpSpeaker(ServerType):
             ("BGP", f"Check the router, the AS numbers and the password ('birdc -s {control.SOCKET} show protocols')"),
             ("BFD", "A crash of this node would go unnoticed until HoldTime. Enable BFD there, or set BfdInterval=0"),
         ):
-            if neighbors := ", ".join(str(neighbor) for kind, neighbor in lasting if kind == protocol):
-                self.resource.raise_warning(protocol, f"the {protocol} session with {neighbors} is down. {remedy}")
-            else:
-                self.resource.clear_warning(protocol)
+            neighbors = ", ".join(str(neighbor) for kind, neighbor in lasting if kind == protocol)
+            problem = neighbors and f"the {protocol} session with {neighbors} is down. {remedy}"
+            update_warning(self.resource, protocol, problem)
         return True
 
     def _write_config(self) -> None:

@@ -12,7 +12,7 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.resources.cloud import rules
 from clussvc.resources.cloud.settings import CloudSettings
-from clussvc.resources.types.base import Resource
+from clussvc.resources.types.base import Resource, update_warning
 from clussvc.resources.types.network.cloud.api_process import ApiProcess
 
 WARNING_KEY: Final = "cloud-provider"
@@ -85,10 +85,8 @@ class AddressKeeper:
             self._resource.log_information(f"{self._settings.address} was directed to this node: {result.found}")
         if verdict.event:
             self._resource.report_event(verdict.event)
-        if verdict.warning:
-            self._resource.raise_warning(WARNING_KEY, verdict.warning)
-        elif verdict.warning is not None:
-            self._resource.clear_warning(WARNING_KEY)
+        if verdict.warning is not None:
+            update_warning(self._resource, WARNING_KEY, verdict.warning)
         if verdict.failure:
             self._failure, self._stopped = verdict.failure, True
             if not self._starting:

@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.server import listed
 
 OWNER_PREFIX: Final = "clussvc="
 REVISION_PREFIX: Final = "revision="
@@ -138,7 +139,7 @@ def parse_tsig_key(text: str) -> tuple[str, str, str] | None:
 def check_names(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     """Validate the private properties of a Network Name. Returns one sentence per problem."""
     name, suffix = str(values.get("Name", "")), str(values.get("DnsSuffix", ""))
-    servers, aliases, services = (_texts(values, each) for each in ("DnsServers", "Aliases", "Services"))
+    servers, aliases, services = (listed(values, each) for each in ("DnsServers", "Aliases", "Services"))
     problems = [
         f"{what} {label!r} is not a host name: use up to 63 letters, digits and hyphens, and not only digits"
         for what, label in (("Name", name), *(("the alias", each) for each in aliases))
@@ -176,8 +177,3 @@ def _secure_update_problems(values: Mapping[str, PropertyValue]) -> list[str]:
     if values.get("TsigKey"):
         problems.append("SecureUpdates is 1, so Kerberos signs the updates; remove TsigKey")
     return problems
-
-
-def _texts(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:
-    found = values.get(name, ())
-    return found if isinstance(found, tuple) else (str(found),)

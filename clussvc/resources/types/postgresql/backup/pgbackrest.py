@@ -11,6 +11,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.postgresql.config.sessions import session_options
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import version_of
@@ -80,15 +81,9 @@ def archive_command(values: Mapping[str, PropertyValue]) -> str:
     return shlex.join(command(values, "archive-push")).replace("%", "%%") + ' "%p"'
 
 
-def entries(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:
-    """Return the entries of a list property, also if it came through JSON."""
-    value: object = values.get(name)
-    return tuple(value) if isinstance(value, tuple | list) else ()
-
-
 def pairs(values: Mapping[str, PropertyValue], name: str) -> dict[str, str]:
     """Return the NAME=VALUE entries of a list property."""
-    return {key.strip(): value.strip() for key, _, value in (each.partition("=") for each in entries(values, name))}
+    return {key.strip(): value.strip() for key, _, value in (each.partition("=") for each in listed(values, name))}
 
 
 def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
@@ -97,7 +92,7 @@ def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
     if stanza == "global" or not re.fullmatch(r"(\w[\w-]{0,99})?", stanza, re.ASCII):
         yield f"BackupStanza is {stanza!r}; use letters, digits, - and _, and not the name global"
     for list_name in ("BackupOptions", "BackupSecrets"):
-        for number, each in enumerate(entries(values, list_name), 1):
+        for number, each in enumerate(listed(values, list_name), 1):
             found = re.fullmatch(r"([a-z][a-z0-9-]*) *= *\S.*", each)
             if not found or not each.isprintable():
                 yield f"entry {number} of {list_name} is malformed; write a pgBackRest option as NAME=VALUE on one line"
@@ -122,7 +117,7 @@ def config_text(values: Mapping[str, PropertyValue], state: Path | None = None) 
     server = {"path": layout.data, "socket-path": layout.directory, "port": layout.port, "user": layout.user}
     lines = ["# The cluster writes this file from BackupOptions and BackupSecrets.", "[global]"]
     lines += [f"{name}={value}" for name, value in general.items() if name not in REPEATABLE_BACKUP_OPTIONS]
-    given = (entry.partition("=") for name in ("BackupOptions", "BackupSecrets") for entry in entries(values, name))
+    given = (entry.partition("=") for name in ("BackupOptions", "BackupSecrets") for entry in listed(values, name))
     lines += [
         f"{name.strip()}={value.strip()}" for name, _, value in given if name.strip() in REPEATABLE_BACKUP_OPTIONS
     ]

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import offset_of
 from clussvc.resources.types.postgresql.backup.repository import Repository
@@ -72,7 +73,7 @@ class RecoveryServer:
         """Replay up to the target or to the end of the archive, and shut down. Raises ClusterError."""
         private = self._private
         private.write("hba.conf", private.own_rules)
-        private.write("server.conf", conf_text(configuration, pgbackrest.entries(self._context.values, "Settings")))
+        private.write("server.conf", conf_text(configuration, listed(self._context.values, "Settings")))
         options = f"--pg1-path={self._data}", "--no-archive-async"
         settings = {
             **data_directory.settings_for(self._data, [], private.port),

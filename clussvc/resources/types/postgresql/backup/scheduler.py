@@ -13,7 +13,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Finished
+from clussvc.resources.types.base import Finished, update_warning
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_command import managed_archive_command
@@ -203,14 +203,14 @@ class BackupWorker(Worker):
             else:
                 self.server.figures.pop(name, None)
         text = "the last backup found pages with invalid checksums. Check this node's disk, and switch over"
-        self._warn("backup-pages", text if last.page_errors else "")
+        update_warning(self.server.resource, "backup-pages", text if last.page_errors else "")
 
     def _failed(self, problem: str) -> None:
         self._refresh_s, self._retry_s = 0.0, time.monotonic() + self._pause_s
         self._pause_s = min(2 * self._pause_s, RETRY_MAX_S)
         if self._is_responsible():
             self.server.figures["backup_failed"] = 1
-            self._warn("backup", f"backups fail and will be retried: {problem}")
+            update_warning(self.server.resource, "backup", f"backups fail and will be retried: {problem}")
 
     def _warn_if_overdue(self) -> None:
         limit_s = time.time() - OVERDUE_S - 2 * self._last.longest_s
@@ -218,13 +218,7 @@ class BackupWorker(Worker):
             (TYPE_NAMES[kind] for kind, at_s in self._due.items() if (at_s or self._primary_since_s) < limit_s), ""
         )
         remedy = f"Check {self.server.layout.directory / LOG}, and whether a restart is pending"
-        self._warn("backup-overdue", late and f"the {late} backup is overdue. {remedy}")
-
-    def _warn(self, key: str, text: str) -> None:
-        if text:
-            self.server.resource.raise_warning(key, text)
-        else:
-            self.server.resource.clear_warning(key)
+        update_warning(self.server.resource, "backup-overdue", late and f"the {late} backup is overdue. {remedy}")
 
     def _query(self, argv: Sequence[str]) -> Finished:
         return self.server.resource.run(argv, user=self.server.layout.user, limit_ms=QUERY_TIMEOUT_MS)

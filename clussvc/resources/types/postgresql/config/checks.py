@@ -9,7 +9,8 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.config_check import CANNOT_CHECK, CheckerResult, Trial
+from clussvc.resources.sdk.finished_command import FinishedCommand
+from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.postgresql.config.hba import INVALID_RULES, with_absolute_paths
 from clussvc.resources.types.postgresql.config.sessions import as_options, no_timeouts
 from clussvc.resources.types.postgresql.config.unsafe import unsafe_settings
@@ -159,12 +160,12 @@ def check_running_server(values: Mapping[str, PropertyValue], trial: Trial) -> l
         return []
     programs = data_directory.find_programs(str(values["ProgramFolder"]), data_directory.version_of(data))
 
-    def run(program: str, *argv: str) -> CheckerResult:
+    def run(program: str, *argv: str) -> FinishedCommand:
         settings = no_timeouts(data_directory.version_of(data)) | {"default_transaction_read_only": "on"}
         environment = {"LC_ALL": "C", "PGOPTIONS": as_options(settings)}
         return trial.run([str(programs / program), *argv], user=str(values["User"]), environment=environment)
 
-    def query(database: str, text: str) -> CheckerResult:
+    def query(database: str, text: str) -> FinishedCommand:
         return run(
             "psql", "-h", str(data), "-p", str(values["Port"]), "-d", database, "-vVERBOSITY=verbose", "-XwAtc", text
         )

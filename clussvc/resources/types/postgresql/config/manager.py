@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final
 
-from clussvc.resources.types.base import Resource
+from clussvc.resources.types.base import Resource, update_warning
 from clussvc.resources.types.postgresql.config.hba import HbaRules
 from clussvc.resources.types.postgresql.config.settings import ServerSettings
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
@@ -63,7 +63,7 @@ class ConfigManager:
             is_primary = is_primary or gate.is_promoted  # The caller may have polled just before the promotion.
             self._access.update(session, is_primary=is_primary)
             gate.update(admits_clients=self._layout.admits_clients(is_primary=is_primary))
-            self._warn("access", self._access.problem)
+            update_warning(self._resource, "access", self._access.problem)
 
     def update_settings(self, session: SqlSession) -> bool:
         """Make the server reload changed settings. Return whether it is a standby."""
@@ -81,14 +81,9 @@ class ConfigManager:
                 self._resource.report_event(f"ALTER SYSTEM was reset for {name}, because the cluster sets it")
             if written or settings.altered_managed:
                 session.query("select pg_reload_conf()")
-            self._warn("settings", settings.problem)
+            update_warning(self._resource, "settings", settings.problem)
             names = ", ".join(settings.overridden)
             remedy = "Run ALTER SYSTEM RESET on this node"
-            self._warn("overridden", names and f"ALTER SYSTEM overrides the property Settings for {names}. {remedy}")
+            overridden = names and f"ALTER SYSTEM overrides the property Settings for {names}. {remedy}"
+            update_warning(self._resource, "overridden", overridden)
         return standby == "t"
-
-    def _warn(self, key: str, problem: str) -> None:
-        if problem:
-            self._resource.raise_warning(key, problem)
-        else:
-            self._resource.clear_warning(key)

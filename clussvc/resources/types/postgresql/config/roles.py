@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.resources.types.base import update_warning
 from clussvc.resources.types.postgresql.config.checks import CONNECTIONS_MIN
 from clussvc.resources.types.postgresql.config.unsafe import EFFECTIVE, DurabilityWarnings
 from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
@@ -94,10 +95,7 @@ class RoleWorker(Worker):
         if session.refusal:
             session.query(END_DEMOTED_SESSIONS)
         self._warnings.update(session.query("execute effective"))
-        if self.server.is_primary and (problem := self._repair(session)):
-            resource.raise_warning("roles", problem)
-        else:
-            resource.clear_warning("roles")
+        update_warning(resource, "roles", self._repair(session) if self.server.is_primary else "")
 
     def _repair(self, session: SqlSession) -> str:
         """Run the repairs, and return the problem that remains."""

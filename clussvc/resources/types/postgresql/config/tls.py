@@ -17,6 +17,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.base import update_warning
 from clussvc.resources.types.postgresql.server.layout import TLS_REQUIRED
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 from clussvc.resources.value_rules import check_absolute
@@ -121,10 +122,7 @@ class TlsWorker(Worker):
         if not problem and expires_s - time.time() < EXPIRY_WARNING_S:
             day = time.strftime("%Y-%m-%d", time.gmtime(expires_s))
             problem = f"{values['TlsCertificate']} expires on {day}, and replication stops then. Renew it"
-        if problem:
-            resource.raise_warning("tls", problem)
-        else:
-            resource.clear_warning("tls")
+        update_warning(resource, "tls", problem)
         self._loaded = state
 
 

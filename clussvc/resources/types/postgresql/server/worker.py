@@ -11,7 +11,7 @@ from typing import ClassVar, Final, Protocol, TypeVar
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Resource
+from clussvc.resources.types.base import Resource, values_of
 from clussvc.resources.types.postgresql.server.connection import REFUSALS
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import Lineage
@@ -59,8 +59,7 @@ class LocalServer:
     @property
     def values(self) -> dict[str, PropertyValue]:
         """The current private properties."""
-        properties = self.resource.properties
-        return {name: properties[name] for name in properties}
+        return values_of(self.resource)
 
 
 class Worker:

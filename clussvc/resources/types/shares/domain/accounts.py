@@ -11,14 +11,14 @@ import contextlib
 import fcntl
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import locked_directory, read_record, write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.base import Finished, Resource
+from clussvc.resources.sdk.server import Values, listed
+from clussvc.resources.types.base import Finished, Resource, update_warning
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.domain.member import read_findings
@@ -30,7 +30,6 @@ WORLD: Final = "S-1-1-0"
 UNKNOWN: Final = ""
 """The SID of a name that the domain does not have."""
 
-Values = Mapping[str, PropertyValue]
 Run = Callable[[Sequence[str]], Finished]
 
 
@@ -112,7 +111,7 @@ class DomainAccess:
         self._warn(values)
         if not names or not self._tools.private.exists():
             return values
-        fields = [str(each).strip() for each in values["Security"]]  # type: ignore[union-attr]
+        fields = [field.strip() for field in listed(values, "Security")]
         for at in range(0, len(fields), 3):
             if is_domain_account(who := fields[at]):
                 unresolved = WORLD if fields[at + 1].casefold() == "deny" else who
@@ -152,10 +151,7 @@ class DomainAccess:
                 closed = {*waiting} & {*smb_conf.access_of(values).denied}
                 effect = "the share admits nobody" if closed else "these entries grant no access"
                 problems.append(f"Security: the domain has not resolved {', '.join(waiting)}; until it does, {effect}")
-        if problems:
-            self._resource.raise_warning("accounts", "; ".join(problems))
-        else:
-            self._resource.clear_warning("accounts")
+        update_warning(self._resource, "accounts", "; ".join(problems))
 
 
 def _no_such(who: str) -> str:

@@ -21,7 +21,7 @@ from typing import Final
 from clussvc.linux.files import read_record, short_path
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.base import Process, Resource
+from clussvc.resources.types.base import Process, Resource, update_warning, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.shares.domain import membership, namespace, supervisor
 from clussvc.resources.types.shares.domain.membership import Membership
@@ -58,7 +58,7 @@ def check_change(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]
 
 def member_of(resource: Resource, state: Path, directory: Path) -> Member | None:
     """Return the membership of a server that is starting, or None if it runs standalone. Raises ClusterError."""
-    wanted = settings_of({name: resource.properties[name] for name in resource.properties})
+    wanted = settings_of(values_of(resource))
     record = membership.load(state)
     if record is None or not record.joined:
         if wanted.domain:
@@ -131,10 +131,7 @@ class Member:
             repair_namespaces(self._resource, self.tools, [self._smbd.pid, self._supervisor.pid])
         findings = read_findings(self.tools)
         for subject in supervisor.SUBJECTS:
-            if findings.get(subject):
-                self._resource.raise_warning(subject, findings[subject])
-            else:
-                self._resource.clear_warning(subject)
+            update_warning(self._resource, subject, findings.get(subject, ""))
 
     def smbd_responds(self, probe: Callable[[], bool]) -> bool:
         """Run the health check of smbd, which does not answer while it waits for winbindd and a dead controller.
@@ -193,10 +190,7 @@ def repair_namespaces(resource: Resource, tools: Tools, pids: Sequence[int]) -> 
             problem = resource.run(argv, limit_ms=REPAIR_TIMEOUT_MS).output.strip()
         except ClusterError as error:
             problem = error.message
-    if problem:
-        resource.raise_warning("namespace", f"{problem}: restart the resource")
-    else:
-        resource.clear_warning("namespace")
+    update_warning(resource, "namespace", problem and f"{problem}: restart the resource")
 
 
 def read_findings(tools: Tools) -> dict[str, str]:

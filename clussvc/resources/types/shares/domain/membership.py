@@ -16,6 +16,7 @@ from typing import Final
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.shares.values import samba_settings
 from clussvc.resources.types.shares.values.domains import DomainSettings, IdMapping
 
@@ -124,8 +125,7 @@ def mapping_conflict(former: IdMapping, wanted: IdMapping) -> str:
 
 def overriding_settings(values: Mapping[str, PropertyValue], workgroup: str) -> Iterator[str]:
     """Yield a problem for each item of Settings that would replace a line of a domain member."""
-    lines = values.get("Settings")
-    given = samba_settings.by_key(lines if isinstance(lines, tuple) else ())
+    given = samba_settings.by_key(listed(values, "Settings"))
     for name in ("workgroup", *(f"idmap config {workgroup} : {option}" for option in ("backend", "range"))):
         if samba_settings.key_of(name) in given:
             yield f"Settings: {name!r} follows from Domain, IdMapping and IdRange; remove it"

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import read_or_empty
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.syscalls import memfd_create
 from clussvc.resources.sdk.finished_command import FinishedCommand
@@ -76,7 +77,7 @@ class Tools:
             files["resolv.conf"] = "".join(f"nameserver {each}\n" for each in servers) + "options timeout:2\n"
         # Samba looks its own name up, which must not wait for a DNS server that is down.
         mounts["hosts"] = "/etc/hosts"
-        files["hosts"] = f"127.0.1.1 {member.host_name} {member.computer}\n{_read('/etc/hosts')}"
+        files["hosts"] = f"127.0.1.1 {member.host_name} {member.computer}\n{read_or_empty(Path('/etc/hosts'))}\n"
         files["mounts"] = "".join(f"{name} {path}\n" for name, path in mounts.items())
         for directory in (self.private, self.private / "winbindd", self.private / "nscd"):
             directory.mkdir(exist_ok=True)
@@ -140,9 +141,3 @@ def field(output: str, name: str) -> str:
 def last_line(output: str) -> str:
     """Return the line in which a tool gives its verdict."""
     return (output.strip().splitlines() or ["no reason was given"])[-1].strip().rstrip(".")
-
-
-def _read(path: str) -> str:
-    with contextlib.suppress(OSError):
-        return Path(path).read_text(errors="replace")
-    return ""

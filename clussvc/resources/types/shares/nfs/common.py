@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.sdk.tcp_check import first_reply
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Resource
@@ -40,8 +41,7 @@ STATE_DIRECTORY: Final = PropertyInfo(
 
 def items(values: Mapping[str, PropertyValue], name: str) -> tuple[str, ...]:
     """Return the stripped items of a list property, which need not be set."""
-    found = values.get(name)
-    return tuple(str(each).strip() for each in found) if isinstance(found, tuple) else ()
+    return tuple(entry.strip() for entry in listed(values, name))
 
 
 def access_of(values: Mapping[str, PropertyValue], flavors: tuple[str, ...] = ("sys",)) -> tuple[Rule, ...]:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
-from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.hooks.results import Verdict
 from clussvc.resources.sdk.change_checks import lifted_restriction, opening
+from clussvc.resources.sdk.server import Values
 from clussvc.resources.types.shares.nfs.access import NO_ADDRESS, Kind, Level, Rule, from_exports
 from clussvc.resources.types.shares.nfs.common import access_of, items
 from clussvc.resources.types.shares.nfs.properties import shares
 
-Values = Mapping[str, PropertyValue]
 _Lists = dict[str, tuple[str, Sequence[Rule]]]
 _NUMERIC = frozenset((Kind.ADDRESS, Kind.NETWORK))
 

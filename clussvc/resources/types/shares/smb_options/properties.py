@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.shares.values import samba_settings
 from clussvc.resources.types.shares.values.samba_settings import ACCESS_LISTS, key_of, split
@@ -62,8 +63,7 @@ SHARE_PROPERTIES: Final = (
 
 def settings_of(values: Values) -> tuple[str, ...]:
     """Return the items of Settings. An empty item, which clearing the property can leave, is dropped."""
-    lines = values.get("Settings")
-    return tuple(line for line in lines if line.strip()) if isinstance(lines, tuple) else ()
+    return tuple(line for line in listed(values, "Settings") if line.strip())
 
 
 def server_problems(values: Values) -> Iterator[str]:
@@ -86,7 +86,7 @@ def share_problems(values: Values) -> Iterator[str]:
         yield "Settings: 'write list' has no effect, because every user can write; add 'read only = yes'"
     if values.get("Guest") and values.get("EncryptData"):
         yield "Guest and EncryptData exclude each other, because encryption needs a password; turn one of them off"
-    granted = [who.strip().casefold() for who in security[::3]] if isinstance(security, tuple) else []
+    granted = [who.strip().casefold() for who in listed(values, "Security")[::3]]
     if values.get("Guest") and granted and "everyone" not in granted:
         yield "Guest: guests get the rights of Everyone, and Security gives none; add Everyone,grant,R"
 
