@@ -9,7 +9,6 @@ import contextlib
 import grp
 import os
 import pwd
-import shutil
 import stat
 import zlib
 from collections.abc import Callable, Iterable, Iterator
@@ -18,6 +17,7 @@ from typing import Any, Final
 
 import msgspec
 
+from clussvc.linux.files import remove_path
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
 
@@ -107,7 +107,7 @@ def unpack(path: Path, value: bytes) -> bool:
     for directory in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
         for extra in {*directory.iterdir()} - wanted:
             if not extra.name.endswith(KEPT) and not _is_special(extra.lstat()):
-                _remove(extra)
+                remove_path(extra)
     return True
 
 
@@ -156,13 +156,13 @@ def _write(path: Path, entry: _Entry) -> None:
     gid = _number(lambda name: grp.getgrnam(name).gr_gid, entry.group, entry.gid)
     if stat.S_ISDIR(entry.mode):
         if path.is_symlink() or not path.is_dir():
-            _remove(path)
+            remove_path(path)
             path.mkdir(mode=0o700)
         os.chown(path, uid, gid)
         path.chmod(stat.S_IMODE(entry.mode))
         return
     new = path.with_name(path.name + _NEW)
-    _remove(new)
+    remove_path(new)
     if stat.S_ISLNK(entry.mode):
         new.symlink_to(os.fsdecode(entry.data))
         os.lchown(new, uid, gid)
@@ -174,15 +174,8 @@ def _write(path: Path, entry: _Entry) -> None:
             file.flush()
             os.fsync(file.fileno())
     if path.is_dir() and not path.is_symlink():
-        _remove(path)
+        remove_path(path)
     new.replace(path)
-
-
-def _remove(path: Path) -> None:
-    if path.is_dir() and not path.is_symlink():
-        shutil.rmtree(path)
-    else:
-        path.unlink(missing_ok=True)
 
 
 def _name(lookup: Callable[[int], Any], number: int) -> str:

@@ -10,6 +10,7 @@ import fcntl
 import json
 import os
 import pwd
+import shutil
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -121,6 +122,14 @@ def sync_directory(directory: Path) -> None:
         os.fsync(handle)
     finally:
         os.close(handle)
+
+
+def remove_path(path: Path) -> None:
+    """Remove a file, a link or a whole directory, if it exists. Raises OSError."""
+    if path.is_dir() and not path.is_symlink():
+        shutil.rmtree(path)
+    else:
+        path.unlink(missing_ok=True)
 
 
 def read_or_empty(path: Path) -> str:

@@ -30,8 +30,9 @@ from clussvc.resources.hooks.results import HostNeeds, OpenPort, ResourceProblem
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.property_bag import PropertyBag
 from clussvc.resources.sdk.replication.kept_data import KeptData
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Resource, text_property
+from clussvc.resources.types.base import Resource, text_property, values_of
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.backup import kept_data as kept_sets
@@ -55,7 +56,6 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import (
 )
 from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer, Upstream
 from clussvc.resources.types.postgresql.server import data_directory as data
-from clussvc.resources.types.postgresql.server.conf_files import listed
 from clussvc.resources.types.postgresql.server.connection import (
     NO_LIMIT_MS,
     driver_problems,
@@ -255,9 +255,7 @@ class PostgreSQLReplica(RebuildableType):
 
     def find_running(self) -> str | Activity:
         """Report a server that runs on this node's data directory."""
-        return find_server(
-            ReplicaLayout.of({name: self.resource.properties[name] for name in self.resource.properties}).data
-        )
+        return find_server(ReplicaLayout.of(values_of(self.resource)).data)
 
     @classmethod
     def claims(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -295,9 +293,7 @@ class PostgreSQLReplica(RebuildableType):
         """Get data if there are none, start the server as a standby, and wait until it answers."""
         if problems := driver_problems():
             raise ClusterError("not-ready", problems[0])
-        self._layout = layout = ReplicaLayout.of(
-            {name: self.resource.properties[name] for name in self.resource.properties}
-        )
+        self._layout = layout = ReplicaLayout.of(values_of(self.resource))
         data.refuse_second_server(layout.data)  # Its files must not be overwritten.
         self._upstream = Upstream(self.resource, layout, self._programs)
         self._stopping = threading.Event()
@@ -406,9 +402,9 @@ class PostgreSQLReplica(RebuildableType):
     # --- starting -------------------------------------------------------------------------------------------------
 
     def _prepare(self) -> None:
-        values = self.resource.properties
+        values = values_of(self.resource)
         self._layout.prepare(
-            str(values["Password"]).strip(), listed(values.get("Access")), readable=bool(values.get("Readable"))
+            str(values["Password"]).strip(), listed(values, "Access"), readable=bool(values.get("Readable"))
         )
         for worker in self._workers:
             worker.prepare()

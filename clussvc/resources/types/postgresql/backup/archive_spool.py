@@ -25,6 +25,8 @@ from clussvc.resources.types.postgresql.server.timelines import (
     newest_timeline,
     parse_history,
     read_history,
+    segment_start,
+    segment_suffix,
 )
 
 SEGMENT: Final = re.compile("[0-9A-F]{24}")
@@ -135,7 +137,7 @@ class ArchiveSpool:
         offset = max(max(ends.values(), default=0) // size * size, self.end_of_done(f"{timeline:08X}"))
         for name in (*(each.stem for each in self.ready()), *(each.name for each in self.files())):
             if SEGMENT.fullmatch(name):
-                offset = min(offset, _offset_of(name, size))
+                offset = min(offset, segment_start(name, size))
             elif name.endswith(".history"):
                 offset = min(offset, ends.get(int(name[:8], 16), offset))
         return ArchiveMark(system=system_identifier(data), timeline=timeline, offset=offset)
@@ -143,7 +145,7 @@ class ArchiveSpool:
     def end_of_done(self, prefix: str = "") -> int:
         """Return the end of the newest segment that this server has archived or has received completely."""
         names = [each.stem for each in self._status.glob(f"{prefix}*.done") if SEGMENT.fullmatch(each.stem)]
-        return _offset_of(max(names), size := self.segment_bytes()) + size if names else 0
+        return segment_start(max(names), size := self.segment_bytes()) + size if names else 0
 
     def segment_bytes(self) -> int:
         """Return the size of a WAL segment."""
@@ -157,7 +159,7 @@ class ArchiveSpool:
         """Return whether the file is that segment, and not an older one that was renamed for reuse."""
         try:
             with (self._wal / name).open("rb") as segment:
-                return _PAGE_ADDRESS.unpack(segment.read(_PAGE_ADDRESS.size)) == (_offset_of(name, size),)
+                return _PAGE_ADDRESS.unpack(segment.read(_PAGE_ADDRESS.size)) == (segment_start(name, size),)
         except (FileNotFoundError, struct.error):
             return False
 
@@ -187,10 +189,5 @@ def _complete_segments(ancestors: dict[int, int], start: int, size: int) -> Iter
     begin = 0
     for timeline, end in sorted(ancestors.items()):
         for number in range(max(begin, start) // size, end // size):
-            high, low = divmod(number * size, 1 << 32)
-            yield f"{timeline:08X}{high:08X}{low // size:08X}"
+            yield f"{timeline:08X}{segment_suffix(number * size, size)}"
         begin = end
-
-
-def _offset_of(name: str, size: int) -> int:
-    return (int(name[8:16], 16) << 32) + int(name[16:24], 16) * size

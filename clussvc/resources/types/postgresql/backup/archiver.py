@@ -18,7 +18,7 @@ from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archive_spool import COPIED_BYTES_MAX, ArchiveMark, ArchiveSpool
 from clussvc.resources.types.postgresql.config.settings import FILE
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
-from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
+from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, TRUE_WORDS, read_settings
 from clussvc.resources.types.postgresql.server.origin import origin_of
 from clussvc.resources.types.postgresql.server.timelines import history_name, newest_timeline, parse_history
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
@@ -173,8 +173,7 @@ class ArchiveWorker(Worker):
             self._store(MARK, found)
 
     def _mark(self, name: str = MARK) -> ArchiveMark | None:
-        path = self.server.layout.directory / name
-        return ArchiveMark.parse(path.read_text()) if path.exists() else None
+        return ArchiveMark.parse(self.server.layout.read(name))
 
     def _store(self, name: str, mark: ArchiveMark) -> None:
         if mark != self._mark(name):
@@ -273,7 +272,7 @@ class ArchiveWorker(Worker):
     def _command(self) -> str:
         """Return archive_command if only primaries archive. With archive_mode=always, replicas do it themselves."""
         settings = self._settings()
-        is_on = settings.get("archive_mode", "").lower() in ("on", "true", "yes", "1")
+        is_on = settings.get("archive_mode", "").lower() in TRUE_WORDS
         return settings.get("archive_command", "") if is_on and not settings.get("archive_library") else ""
 
     def _restore_command(self) -> str:

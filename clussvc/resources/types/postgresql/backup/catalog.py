@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from clussvc.resources.types.postgresql.server.timelines import parse_history
+from clussvc.resources.types.postgresql.server.timelines import offset_of, parse_history
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,9 +100,3 @@ class Catalog:
         """Return the backups from which a timeline can be recovered, by default in the current archive."""
         own = (each for each in self.backups if each.archive == (archive or self.archives[-1]).id)
         return [each for each in own if each.leads_to(timeline, ancestors)]
-
-
-def offset_of(lsn: str) -> int:
-    """Convert an LSN such as 0/3000060 to a number."""
-    high, _, low = lsn.partition("/")
-    return int(high, 16) << 32 | int(low, 16)

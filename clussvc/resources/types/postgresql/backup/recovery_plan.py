@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.postgresql.backup.catalog import Archive, Backup, Catalog, History, offset_of
+from clussvc.resources.types.postgresql.backup.catalog import Archive, Backup, Catalog, History
+from clussvc.resources.types.postgresql.server.timelines import offset_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -21,11 +21,11 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
-from clussvc.resources.types.postgresql.backup.catalog import offset_of
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import STOP_TARGETS, conf_text
+from clussvc.resources.types.postgresql.server.timelines import lsn_of, offset_of
 
 RESERVE_BYTES: Final = 256 << 20
 """The disk space that a restore leaves to the running database."""
@@ -101,7 +101,7 @@ class RecoveryServer:
             output = self._context.run([self._programs / "pg_waldump", "--rmgr=Transaction", segment]).output
             starts = map(offset_of, re.findall(r"lsn: (\w+/\w+), prev \S+ desc: COMMIT", output))
             if end := max((each + 1 for each in starts if each < self.offset), default=0):
-                return f"{end >> 32:X}/{end & 0xFFFFFFFF:X}"
+                return lsn_of(end)
         return ""
 
     def _run_once(self, settings: Mapping[str, object]) -> str:
@@ -187,7 +187,7 @@ def require_reserve(data: Path) -> None:
 def stop_leftover_server(data: Path) -> None:
     """Stop the temporary server of a job that was killed."""
     deadline_s = time.monotonic() + ANSWER_TIMEOUT_S
-    while data.exists() and (pids := data_directory.processes_in(data)):
+    while pids := data_directory.processes_in(data):
         if time.monotonic() > deadline_s:
             raise ClusterError("still-running", f"the processes {pids} use {data}. Stop them")
         for pid in pids:

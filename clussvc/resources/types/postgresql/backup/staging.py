@@ -29,7 +29,8 @@ from clussvc.resources.types.postgresql.config.inherited import adapt_inherited
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
-from clussvc.resources.types.postgresql.server.timelines import history_name
+from clussvc.resources.types.postgresql.server.data_directory import parse_control
+from clussvc.resources.types.postgresql.server.timelines import history_name, segment_start, segment_suffix
 
 
 class Staging:
@@ -106,8 +107,8 @@ class Staging:
     def _adapt_settings(self) -> None:
         layout, data = self._layout, self._data
         if self._is_copy or not (data / "postgresql.conf").exists():
-            lines = self._context.run([self._programs / "pg_controldata", data]).output.splitlines()
-            adapt_inherited(layout, data, {each.partition(":")[0]: each.partition(":")[2].strip() for each in lines})
+            control = parse_control(self._context.run([self._programs / "pg_controldata", data]).output)
+            adapt_inherited(layout, data, control)
         if self._is_copy:
             # The subscriptions of a copy would consume changes that are meant for the original.
             text = (data / "postgresql.conf").read_text() + "max_logical_replication_workers = 0\n"
@@ -156,7 +157,7 @@ class Staging:
             problem = f"at this target, DROP DATABASE has already destroyed {', '.join(server.half_dropped)}"
             raise ClusterError("target-unusable", f"{problem}. {remedy}")
         if last:
-            needed = (int(last[8:16], 16) << 32) + int(last[16:], 16) * size + 1
+            needed = segment_start(last, size) + 1
             if fork := plan.history.ancestors.get(int(last[:8], 16)):
                 needed = min(needed, (fork // size - 1) * size + 1)  # The segment of the fork belongs to the child.
             if server.offset < needed:
@@ -171,9 +172,8 @@ class Staging:
             if int(path.name[:8], 16) > timeline:
                 # The segment of a fork is archived under the later timeline, and begins with the WAL of the earlier.
                 # After a fork at its very start it has none, and a server that reads ahead would reject it forever.
-                high, low = divmod(self._plan.history.ancestors[timeline], 1 << 32)
-                segment, offset = divmod(low, path.stat().st_size)
-                if offset and path.name[8:] == f"{high:08X}{segment:08X}":
+                fork, size = self._plan.history.ancestors[timeline], path.stat().st_size
+                if fork % size and path.name[8:] == segment_suffix(fork, size):
                     self._mark_archived(path.replace(wal / f"{timeline:08X}{path.name[8:]}").name)
                 path.unlink(missing_ok=True)
                 (wal / "archive_status" / f"{path.name}.done").unlink(missing_ok=True)

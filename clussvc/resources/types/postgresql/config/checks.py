@@ -10,12 +10,13 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.finished_command import FinishedCommand
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.postgresql.config.hba import INVALID_RULES, with_absolute_paths
 from clussvc.resources.types.postgresql.config.sessions import as_options, no_timeouts
 from clussvc.resources.types.postgresql.config.unsafe import unsafe_settings
 from clussvc.resources.types.postgresql.server import data_directory
-from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, conf_text, listed, read_settings
+from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, TRUE_WORDS, conf_text, read_settings
 from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 
@@ -27,7 +28,6 @@ CONNECTIONS_MIN: Final = 10
 """Minimum max_connections. It leaves room for the cluster's sessions for health checks, replica management
 and rewinds.
 """
-_TRUE: Final = ("on", "true", "yes", "1")
 
 
 def check_properties(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]:
@@ -38,7 +38,7 @@ def check_properties(values: Mapping[str, PropertyValue], trial: Trial) -> list[
     checks = [
         (check, lines)
         for name, check in (("Settings", check_settings), ("Access", check_access))
-        if (lines := listed(values.get(name))) and (not changed or name.casefold() in changed)
+        if (lines := listed(values, name)) and (not changed or name.casefold() in changed)
     ]
     problems: list[str] = []
     for check, lines in checks:
@@ -114,7 +114,7 @@ def harmful_settings(settings: Mapping[str, str], data: Path, programs: Path) ->
     for name in ("max_wal_senders", "max_replication_slots"):
         if settings.get(name) == "0":
             yield f"{name} is 0, which rules out replicas. Allow at least two for each node"
-    if settings.get("ssl", "").lower() in _TRUE and data_directory.version_of(data):
+    if settings.get("ssl", "").lower() in TRUE_WORDS and data_directory.version_of(data):
         for name, default in (("ssl_cert_file", "server.crt"), ("ssl_key_file", "server.key")):
             if not (path := data / settings.get(name, default)).exists():
                 yield f"ssl is on, but {path} does not exist. Install it on every node, or set {name}"

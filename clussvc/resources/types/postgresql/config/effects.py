@@ -11,11 +11,12 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import CANNOT_CHECK, Remark
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.postgresql.config.sessions import tool_environment
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, GOOD
 from clussvc.resources.types.postgresql.server import data_directory
-from clussvc.resources.types.postgresql.server.conf_files import conf_text, listed, read_settings
+from clussvc.resources.types.postgresql.server.conf_files import conf_text, read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 
 NOT_RELOADABLE: Final = "select lower(name), setting from pg_settings where context = 'postmaster'"
@@ -63,7 +64,7 @@ def _remark_on_settings(values: Mapping[str, PropertyValue], layout: ReplicaLayo
             raise ClusterError(CANNOT_CHECK, done.output)
         return done.output
 
-    path = trial.write("postgresql.conf", conf_text(layout.data / "postgresql.conf", listed(values.get("Settings"))))
+    path = trial.write("postgresql.conf", conf_text(layout.data / "postgresql.conf", listed(values, "Settings")))
     trial.give_to(layout.user)
     old, new = read_settings(layout.directory / GOOD), read_settings(path)
     rows = run("psql", "-h", str(layout.directory), "-p", str(layout.port), "-d", "postgres", "-XwAtc", NOT_RELOADABLE)

@@ -11,7 +11,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file, sync_directory
+from clussvc.linux.files import remove_path, replace_file, sync_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
 from clussvc.resources.types.postgresql.server.data_directory import system_identifier
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -43,7 +43,7 @@ def restore_node_files(layout: ReplicaLayout) -> None:
         return
     for path in list(saved.iterdir()):
         target = layout.data / path.name
-        _remove(target)
+        remove_path(target)
         if path.name in LOG_DIRECTORIES:
             path.rename(target)
         else:
@@ -68,10 +68,3 @@ def _copy(source: Path, target: Path) -> None:
     else:
         replace_file(target, source.read_bytes(), mode=found.st_mode & 0o777, durable=True)
     os.lchown(target, found.st_uid, found.st_gid)
-
-
-def _remove(path: Path) -> None:
-    if path.is_dir() and not path.is_symlink():
-        shutil.rmtree(path)
-    else:
-        path.unlink(missing_ok=True)

@@ -18,14 +18,14 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.base import Resource
+from clussvc.resources.sdk.server import listed
+from clussvc.resources.types.base import Resource, values_of
 from clussvc.resources.types.postgresql.config.checks import harmful_settings, reasons_in
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.conf_files import (
     AUTO_CONF,
     STOP_TARGETS,
     conf_text,
-    listed,
     quoted,
     read_settings,
 )
@@ -72,7 +72,7 @@ where pending_restart and source not in ('command line', 'override') and name no
 
 def settings_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
     """Yield the problems of the property Settings that can be found without a server."""
-    for each in listed(values.get("Settings")):
+    for each in listed(values, "Settings"):
         name, sign, _ = each.partition("=")
         if not (sign and re.fullmatch(r"[\w.]+", name.strip()) and each.isprintable()):
             yield f"Settings has {each!r}; write each entry as NAME=VALUE, in quotes if it contains a comma"
@@ -147,21 +147,21 @@ class ServerSettings:
         If they are invalid, the last good ones stay and ``problem`` holds the reason. Raises
         ClusterError(``bad-property``) if there are no good ones.
         """
-        own, given = self._layout.data / "postgresql.conf", listed(self._resource.properties.get("Settings"))
+        own, given = self._layout.data / "postgresql.conf", listed(values_of(self._resource), "Settings")
         text = conf_text(own, given)
         altered = read_settings(self._layout.data / AUTO_CONF)
         self._altered = {name: value for name, value in altered.items() if name not in REWRITTEN}
         before, self._tried = self._tried, (text, own.stat().st_mtime_ns, read_settings(own), self._altered)
         if before == self._tried and not (self.problem and self._is_repaired(text)):
             return False
-        failed_text, _, reason = self._stored(FAILED).partition("\0")
+        failed_text, _, reason = self._layout.read(FAILED).partition("\0")
         failed = text == failed_text
         problem = f"the server did not start with these settings: {reason}" if failed else self._try_text(text)
         if problem:
             where = f"the property Settings or {own}" + (
                 f", or remove {self._layout.directory / FAILED}" if failed else ""
             )
-            last = self._stored(STARTED if failed else GOOD) or conf_text(own, ())
+            last = self._layout.read(STARTED if failed else GOOD) or conf_text(own, ())
             if self._try_text(last) and not self._text:
                 self._tried = ()
                 raise ClusterError("bad-property", f"{problem}. Correct {where}")
@@ -222,7 +222,7 @@ class ServerSettings:
         """Record that the server has exited. If it was starting with new settings, the next start uses the old ones."""
         if not self._starting:
             return
-        if self._stored(STARTED) not in ("", self._starting):
+        if self._layout.read(STARTED) not in ("", self._starting):
             self._store(FAILED, f"{self._starting}\0{reason}")
         else:
             (self._layout.directory / FAILED).unlink(missing_ok=True)  # The new settings were not the cause.
@@ -242,12 +242,8 @@ class ServerSettings:
         """The managed settings that ALTER SYSTEM overrides."""
         return sorted(self.managed.keys() & self._altered.keys())
 
-    def _stored(self, name: str) -> str:
-        path = self._layout.directory / name
-        return path.read_text() if path.exists() else ""
-
     def _store(self, name: str, text: str) -> None:
-        if text != self._stored(name):
+        if text != self._layout.read(name):
             self._layout.write(name, text, durable=True)
 
     def write(self, *, is_primary: bool) -> bool:
@@ -281,7 +277,7 @@ class ServerSettings:
         if not content or content != known:
             output = self._run([str(self._programs / "pg_controldata"), str(self._layout.data)])
             self._control = content, output
-        return {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
+        return data.parse_control(output)
 
     def _run(self, argv: Sequence[str]) -> str:
         done = self._resource.run(argv, user=self._layout.user, environment={"LC_ALL": "C"})

@@ -18,6 +18,7 @@ from clussvc.resources.types.postgresql.migration import catalog, prerequisites,
 from clussvc.resources.types.postgresql.migration.config_import import TLS_FILES, ImportedConfig, find_config
 from clussvc.resources.types.postgresql.migration.tools import control_of
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server.conf_files import TRUE_WORDS
 from clussvc.resources.types.postgresql.server.connection import driver_problems
 from clussvc.resources.types.postgresql.server.origin import discard_code, settle_origin, unlogged_tables
 
@@ -29,7 +30,6 @@ _NODE_SETTINGS: Final = (
     *("lc_messages", "lc_monetary", "lc_numeric", "lc_time", "timezone", "log_timezone"),
 )
 """The settings that depend on files of a node. Others are not sent to the command, because they can hold passwords."""
-_TRUE: Final = ("on", "true", "yes", "1")
 
 
 @job(exclusive=False)
@@ -173,7 +173,7 @@ def check_node(context: Job, source: Mapping[str, Any], is_source: bool) -> dict
 def _file_problems(context: Job, settings: Mapping[str, str]) -> Iterator[str]:
     user = context.layout.user
     for switch, names, test in (("ssl", TLS_FILES, "-r"), ("logging_collector", ("log_directory",), "-w")):
-        for name in names if settings.get(switch, "").lower() in _TRUE else ():
+        for name in names if settings.get(switch, "").lower() in TRUE_WORDS else ():
             if (path := settings.get(name, "")).startswith("/") and context.run(["test", test, path]).status:
                 yield f"{name} is {path}, which is missing or not accessible to {user}. Provide it on this node"
     parent = next(each for each in context.layout.directory.parents if each.exists())

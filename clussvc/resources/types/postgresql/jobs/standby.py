@@ -20,7 +20,7 @@ from clussvc.resources.types.postgresql.replication.upstream import conninfo_tex
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.replay import Replay
-from clussvc.resources.types.postgresql.server.timelines import describe
+from clussvc.resources.types.postgresql.server.timelines import describe, lsn_of, segment_suffix
 
 POLL_INTERVAL_S: Final = 0.05
 LAST_RECORD_BYTES: Final = 200
@@ -134,8 +134,7 @@ def inspect(context: Job, *, wait_s: float = 0.0) -> dict[str, Any]:
 
 def _age_s(context: Job, end: WalPosition, segment_bytes: int) -> int:
     """Return how long ago the last WAL arrived."""
-    high, low = divmod(end.offset - 1, 1 << 32)
-    segments = (context.layout.data / "pg_wal").glob(f"*{high:08X}{low // segment_bytes:08X}")
+    segments = (context.layout.data / "pg_wal").glob(f"*{segment_suffix(end.offset - 1, segment_bytes)}")
     return int(time.time() - max((each.stat().st_mtime for each in segments), default=0))
 
 
@@ -144,7 +143,7 @@ def _ends_with_shutdown(context: Job, end: WalPosition, segment_bytes: int) -> b
     wal: Path = context.layout.data / "pg_wal"
     # With archiving, that record begins a new segment.
     for start in (end.offset - min(LAST_RECORD_BYTES, end.offset % segment_bytes), end.offset - LAST_RECORD_BYTES):
-        first, last = (f"{offset >> 32:X}/{offset & 0xFFFFFFFF:X}" for offset in (start, end.offset))
+        first, last = lsn_of(start), lsn_of(end.offset)
         done = context.run([context.programs / "pg_waldump", "-p", wal, f"-t{end.timeline}", "-s", first, "-e", last])
         if records := [line for line in done.output.splitlines() if line.startswith("rmgr:")]:
             return "desc: CHECKPOINT_SHUTDOWN" in records[-1]

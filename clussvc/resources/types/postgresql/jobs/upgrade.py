@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.config.sessions import session_options
@@ -19,7 +20,6 @@ from clussvc.resources.types.postgresql.jobs.job import Job, job
 from clussvc.resources.types.postgresql.migration import catalog, pg_upgrade, prerequisites
 from clussvc.resources.types.postgresql.migration.tools import installed_version, output_of, scratch_directory
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
-from clussvc.resources.types.postgresql.server.conf_files import listed
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import EXCHANGING, SLOT_PREFIX, ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import (
@@ -232,7 +232,7 @@ def check_rollback(context: Job, version: str, programs: str, label: str, is_pri
 
 
 def _shared_settings(context: Job) -> dict[str, str]:
-    pairs = (each.partition("=") for each in listed(context.values.get("Settings")))
+    pairs = (each.partition("=") for each in listed(context.values, "Settings"))
     return {name.strip().lower(): re.sub(r"^'(.*)'$", r"\1", value.strip()) for name, _, value in pairs}
 
 

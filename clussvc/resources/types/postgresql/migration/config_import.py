@@ -10,7 +10,14 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.hba import with_absolute_paths
-from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, name_in, quoted, read_settings
+from clussvc.resources.types.postgresql.server.conf_files import (
+    AUTO_CONF,
+    STOP_TARGETS,
+    name_in,
+    parse_line,
+    quoted,
+    read_settings,
+)
 
 DEBIAN_ROOT: Final = Path("/etc/postgresql")
 RULE_FILES: Final = {"hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"}
@@ -21,7 +28,6 @@ DISABLED: Final = (
     "synchronized_standby_slots",
 )
 """Settings that tie the data to their former location or their former role."""
-_VALUE: Final = re.compile(r"\s*[\w.]+\s*=?\s*(?:'((?:[^'\\]|\\.|'')*)'|([^\s#]*))")
 
 
 def find_config(data: Path) -> Path:
@@ -92,8 +98,7 @@ class ImportedConfig:
     def _settings_file(self, path: Path, own_name: str) -> str:
         lines = []
         for line in without_settings(read_file(path), DISABLED).splitlines(keepends=True):
-            name, found = name_in(line), _VALUE.match(line)
-            value = re.sub(r"\\(.)|'(')", r"\1\2", found[1] or found[2] or "") if found else ""
+            name, value = parse_line(line)
             if name in ("include", "include_if_exists", "include_dir"):
                 new = self._include(path.parent / value, own_name, self._settings_file, optional="exists" in name)
             else:

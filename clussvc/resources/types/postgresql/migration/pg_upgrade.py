@@ -89,9 +89,9 @@ def stop_leftover_servers(context: Job) -> None:
 
 def is_converted(context: Job) -> bool:
     """Return whether the staged set is complete, and the present data have not been the primary's since."""
-    path = context.layout.directory / CONVERTED
+    checkpoint = context.layout.read(CONVERTED)
     staged = data_directory.version_of(data_sets.directory_of(context.layout, STAGED))
-    return bool(staged) and path.exists() and path.read_text() == _last_checkpoint(context)
+    return bool(staged and checkpoint) and checkpoint == _last_checkpoint(context)
 
 
 def _last_checkpoint(context: Job) -> str:

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from clussvc.linux.files import replace_file
 from clussvc.linux.host.distribution import detect
+from clussvc.linux.storage.mounts import mounts
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.checks import LIBRARY_DIRECTORIES, harmful_settings, reasons_in
 from clussvc.resources.types.postgresql.jobs.job import Job
@@ -123,8 +124,7 @@ def mount_of(path: Path) -> Path:
 
 
 def _mount_points() -> list[Path]:
-    names = (line.split()[4] for line in Path("/proc/self/mountinfo").read_text(errors="replace").splitlines())
-    return [Path(re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), name)) for name in names]
+    return [Path(mount.point) for mount in mounts()]
 
 
 def _existing(path: Path) -> Path:

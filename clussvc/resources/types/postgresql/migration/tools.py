@@ -12,7 +12,7 @@ from pathlib import Path
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server.conf_files import quoted
-from clussvc.resources.types.postgresql.server.data_directory import failure_reason
+from clussvc.resources.types.postgresql.server.data_directory import failure_reason, parse_control
 
 
 def output_of(context: Job, *argv: str | Path, environment: Mapping[str, str] | None = None) -> str:
@@ -25,8 +25,7 @@ def output_of(context: Job, *argv: str | Path, environment: Mapping[str, str] | 
 
 def control_of(context: Job, programs: Path, data: Path) -> dict[str, str]:
     """Return the fields of a control file."""
-    lines = output_of(context, programs / "pg_controldata", data).splitlines()
-    return {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+    return parse_control(output_of(context, programs / "pg_controldata", data))
 
 
 def installed_version(context: Job, programs: Path) -> str:

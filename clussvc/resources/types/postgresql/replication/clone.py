@@ -266,9 +266,8 @@ class CloneWorker(Worker):
         version = data_directory.version_of(self._new)
         programs = data_directory.find_programs(str(self.server.values["ProgramFolder"]), version)
         argv = [str(programs / "pg_controldata"), str(self._new)]
-        lines = self._resource.run(argv, user=self._layout.user, environment={"LC_ALL": "C"}).output.splitlines()
-        control = {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
-        if lacking := adapt_inherited(self._layout, self._new, control):
+        done = self._resource.run(argv, user=self._layout.user, environment={"LC_ALL": "C"})
+        if lacking := adapt_inherited(self._layout, self._new, data_directory.parse_control(done.output)):
             self._resource.report_event(
                 f"the source keeps {', '.join(lacking)} outside its data directory, so this replica uses defaults."
                 " Put its settings and access rules into the properties Settings and Access"

@@ -18,13 +18,16 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.durability import NodeOptions
+from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.base import update_warning
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.replication.switches import Switch
-from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, listed, name_in
+from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in
 from clussvc.resources.types.postgresql.server.connection import SqlSession, literal
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout
+from clussvc.resources.types.postgresql.server.timelines import segment_suffix
 from clussvc.resources.types.postgresql.server.worker import Worker
 
 FAILOVER_SLOTS_VERSION: Final = 17
@@ -69,8 +72,7 @@ class Slot:
             return False
         if self.logical:
             return self.synced
-        high, low = divmod(original.offset, 1 << 32)
-        segments = (layout.data / "pg_wal").glob(f"{'?' * 8}{high:08X}{low // segment_bytes:08X}")
+        segments = (layout.data / "pg_wal").glob("?" * 8 + segment_suffix(original.offset, segment_bytes))
         return not 0 < original.offset < self.offset or any(segments)
 
 
@@ -118,7 +120,7 @@ class SlotWorker(Worker):
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Iterator[str]:
         """Check the slot names."""
-        for name in listed(values.get("PhysicalSlots")):
+        for name in listed(values, "PhysicalSlots"):
             if not re.fullmatch("[a-z0-9_]{1,63}", name):
                 yield f"PhysicalSlots has {name!r}; use at most 63 lower-case letters, digits and underscores"
             elif name.startswith(SLOT_PREFIX):
@@ -145,10 +147,10 @@ class SlotWorker(Worker):
     def poll(self) -> None:
         """Bring the slots of this node up to date. This costs no query while no slot is configured."""
         server, layout = self.server, self.server.layout
-        wanted, logical = set(listed(server.values.get("PhysicalSlots"))), bool(server.values.get("LogicalSlots"))
+        wanted, logical = set(listed(server.values, "PhysicalSlots")), bool(server.values.get("LogicalSlots"))
         leftovers = server.is_streaming and any((layout.data / "pg_replslot").glob(f"{SLOT_PREFIX}*"))
         if is_standby_cluster(server.values) or not (wanted or logical or leftovers or self._managed()):
-            self._warn([])
+            server.resource.clear_warning("slots")
         elif server.is_primary or server.is_streaming:
             with layout.connect() as session:
                 problems = [*self._check_logical(session)] if logical else []
@@ -157,7 +159,7 @@ class SlotWorker(Worker):
                     problems += self._follow(session, wanted)
                 elif uses_failover_slots(layout):
                     session.query(LOG_SNAPSHOT)
-            self._warn(problems)
+            update_warning(server.resource, "slots", "; ".join(problems))
 
     @property
     def _is_candidate(self) -> bool:
@@ -171,12 +173,6 @@ class SlotWorker(Worker):
     def _managed(self) -> set[str]:
         path = self.server.layout.directory / MANAGED
         return set(path.read_text().split()) if path.exists() else set()
-
-    def _warn(self, problems: list[str]) -> None:
-        if problems:
-            self.server.resource.raise_warning("slots", "; ".join(problems))
-        else:
-            self.server.resource.clear_warning("slots")
 
     def _check_logical(self, session: SqlSession) -> Iterator[str]:
         self._decodes = session.query("show wal_level") == [("logical",)]

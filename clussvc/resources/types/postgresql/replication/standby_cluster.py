@@ -16,7 +16,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.type_info import PropertyInfo
-from clussvc.resources.types.base import Properties
+from clussvc.resources.types.base import Properties, update_warning
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.server.data_directory import running_here, system_identifier, version_of
@@ -165,10 +165,7 @@ class StandbyClusterWorker(Worker):
             server.resource.clear_warning("source")
         elif time.monotonic() - self._checked_s > DISCONNECTED_WARNING_S:
             self._checked_s = time.monotonic()
-            if problem := self._problem():
-                server.resource.raise_warning("source", problem)
-            else:
-                server.resource.clear_warning("source")
+            update_warning(server.resource, "source", self._problem())
 
     def _problem(self) -> str:
         server, values = self.server, self.server.values

@@ -7,26 +7,28 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.postgresql.server.connection import literal
 
 AUTO_CONF: Final = "postgresql.auto.conf"
 """The file that ALTER SYSTEM writes. It overrides all others."""
 STOP_TARGETS: Final = tuple(f"recovery_target{suffix}" for suffix in ("", "_lsn", "_name", "_time", "_xid"))
 """The settings that end a recovery before the end of the WAL."""
+TRUE_WORDS: Final = ("on", "true", "yes", "1")
 INCLUDE_DEPTH_MAX: Final = 10
 _SETTING: Final = re.compile(r"\s*([\w.]+)\s*=?\s*(?:'((?:[^'\\]|\\.|'')*)'|([^\s#]*))")
 
 
-def listed(value: PropertyValue | None) -> tuple[str, ...]:
-    """Return the entries of a list property."""
-    return value if isinstance(value, tuple) else ()
+def parse_line(line: str) -> tuple[str, str]:
+    """Return the name of the setting on a line, in lower case, and its value. Both are empty for a comment."""
+    found = _SETTING.match(line)
+    if found is None:
+        return "", ""
+    return found[1].lower(), re.sub(r"\\(.)|'(')", r"\1\2", found[2] or found[3] or "")
 
 
 def name_in(line: str) -> str:
     """Return the name of the setting on a line, in lower case; empty for a comment."""
-    found = _SETTING.match(line)
-    return found[1].lower() if found else ""
+    return parse_line(line)[0]
 
 
 def read_settings(*files: Path) -> dict[str, str]:
@@ -54,12 +56,11 @@ def quoted(value: str) -> str:
 def _entries(path: Path, depth: int) -> Iterator[tuple[str, str]]:
     if not depth or not path.is_file():
         return
-    for found in filter(None, map(_SETTING.match, path.read_text(errors="replace").splitlines())):
-        name, value = found[1].lower(), re.sub(r"\\(.)|'(')", r"\1\2", found[2] or found[3] or "")
+    for name, value in map(parse_line, path.read_text(errors="replace").splitlines()):
         if name in ("include", "include_if_exists"):
             yield from _entries(path.parent / value, depth - 1)
         elif name == "include_dir":
             for included in sorted((path.parent / value).glob("[!.]*.conf")):
                 yield from _entries(included, depth - 1)
-        else:
+        elif name:
             yield name, value

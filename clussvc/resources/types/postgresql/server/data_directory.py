@@ -15,7 +15,9 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import sync_directory
 from clussvc.linux.host.distribution import Family, detect
+from clussvc.linux.process.procfs import all_processes
 from clussvc.linux.storage.free_space import free_space
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -144,7 +146,7 @@ def processes_in(directory: Path) -> list[int]:
     if not directory.exists():
         return []
     found, here = [], directory.stat()
-    for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdecimal()):
+    for pid in all_processes():
         with contextlib.suppress(OSError):
             if _is_postgres(pid) and os.path.samestat(Path(f"/proc/{pid}/cwd").stat(), here):
                 found.append(pid)
@@ -163,10 +165,10 @@ def _is_postgres(pid: int) -> bool:
 def running_here() -> set[Path]:
     """Return the data directories of all PostgreSQL servers on this machine."""
     found = set()
-    for process in Path("/proc").glob("[0-9]*"):
+    for pid in all_processes():
         with contextlib.suppress(OSError):
-            if (process / "comm").read_text().strip() in ("postgres", "postmaster"):
-                found.add((process / "cwd").readlink())
+            if _is_postgres(pid):
+                found.add(Path(f"/proc/{pid}/cwd").readlink())
     return found
 
 
@@ -254,11 +256,7 @@ def initdb(
         os.replace(new, directory)  # The kernel refuses this if the directory is not empty.
     finally:
         shutil.rmtree(new, ignore_errors=True)
-    above = os.open(directory.parent, os.O_RDONLY)
-    try:
-        os.fsync(above)
-    finally:
-        os.close(above)
+    sync_directory(directory.parent)
 
 
 def failure_reason(output: str) -> str:
@@ -305,6 +303,11 @@ def version_of(directory: Path) -> str:
     with contextlib.suppress(FileNotFoundError, NotADirectoryError):
         return (directory / "PG_VERSION").read_text().strip()
     return ""
+
+
+def parse_control(output: str) -> dict[str, str]:
+    """Return the fields in the output of pg_controldata."""
+    return {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
 
 
 def system_identifier(directory: Path) -> int:

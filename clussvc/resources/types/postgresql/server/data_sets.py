@@ -12,11 +12,10 @@ import fcntl
 import json
 import os
 import shutil
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import sync_directory
+from clussvc.linux.files import locked_directory, sync_directory
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.server.data_directory import running_here, version_of
 from clussvc.resources.types.postgresql.server.layout import EXCHANGING, ReplicaLayout
@@ -115,7 +114,7 @@ def require_free(layout: ReplicaLayout, location: Path, version: str, *, is_wal:
 def finish_exchange(layout: ReplicaLayout) -> None:
     """Complete an exchange, if one has begun. Every step can be repeated."""
     journal = layout.directory / EXCHANGING
-    with _locked(layout):
+    with locked_directory(layout.directory, fcntl.LOCK_EX):
         if not journal.exists():
             return
         plan = json.loads(journal.read_text())
@@ -169,13 +168,3 @@ def _relocate(layout: ReplicaLayout, data: Path, label: str) -> None:
         if source != _home(source):
             with contextlib.suppress(OSError):
                 source.rmdir()
-
-
-@contextlib.contextmanager
-def _locked(layout: ReplicaLayout) -> Iterator[None]:
-    descriptor = os.open(layout.directory, os.O_RDONLY)
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(descriptor)

@@ -107,6 +107,11 @@ class ReplicaLayout:
                 raise
             return True
 
+    def read(self, name: str) -> str:
+        """Return the text of a small file; empty if there is none."""
+        path = self.directory / name
+        return path.read_text() if path.exists() else ""
+
     def write(self, name: str, text: str, *, durable: bool = False) -> None:
         """Atomically write a small file that only the server's user can read. ``durable`` also syncs it to disk."""
         # The replica and the primary resource both write here. A file left to root would fail every base backup.
@@ -142,8 +147,7 @@ class ReplicaLayout:
     @property
     def accepted_rules(self) -> str:
         """The last rules for clients that the server found valid."""
-        path = self.directory / ACCEPTED_RULES
-        return path.read_text() if path.exists() else ""
+        return self.read(ACCEPTED_RULES)
 
     def admits_clients(self, *, is_primary: bool) -> bool:
         """Return whether the rules for clients apply on this node."""
@@ -155,8 +159,7 @@ class ReplicaLayout:
         Unless Readable is set, only the primary admits clients, because a standby may briefly lack the newest commits.
         """
         rules = self.own_rules + (self.accepted_rules if self.admits_clients(is_primary=is_primary) else "")
-        path = self.directory / "access.conf"
-        if path.exists() and path.read_text() == rules:
+        if self.read("access.conf") == rules:
             return False
         self.write("access.conf", rules)
         return True
@@ -165,8 +168,7 @@ class ReplicaLayout:
 
     def names_data(self, mark: str) -> bool:
         """Return whether the file ``mark`` holds the inode number of the data directory."""
-        path = self.directory / mark
-        return path.exists() and self.data.exists() and path.read_text() == str(self.data.stat().st_ino)
+        return self.data.exists() and self.read(mark) == str(self.data.stat().st_ino)
 
     def clear_standby_mark(self) -> None:
         """Remove the standby mark, before the cluster itself promotes, rewinds or replaces the data."""
@@ -204,8 +206,7 @@ class ReplicaLayout:
         for slot in (self.data / "pg_replslot").glob(f"{SLOT_PREFIX}*"):
             shutil.rmtree(slot)  # It would retain WAL for replicas that now use another primary.
         remove_unused_placeholders(self.data)
-        settings = self.data / AUTO_CONF
-        lines = settings.read_text().splitlines() if settings.exists() else []
+        lines = self.read(f"data/{AUTO_CONF}").splitlines()
         ours = {"synchronous_standby_names": DUMMY_STANDBY, "primary_conninfo": conninfo}
         kept = [line for line in lines if name_in(line) not in ours]
         kept = [line for line in kept if restoring or not name_in(line).startswith("recovery_target")]
@@ -234,8 +235,7 @@ class ReplicaLayout:
 
     def was_stopped(self, server: int) -> bool:
         """Return whether the exit of that server was intended."""
-        path = self.directory / "stopped"
-        return path.exists() and path.read_text() == str(server)
+        return self.read("stopped") == str(server)
 
     def kill_primary(self, server: int, started: int | None) -> None:
         """Kill the server with this pid and start time, and all its backends, which could otherwise keep writing.

@@ -40,7 +40,7 @@ def describe_recovery(state: tuple[str, int] | None) -> str:
 def recovery_state(data: Path) -> tuple[str, int] | None:
     """Return the segment being replayed and the MB that the last checkpoint has written, or None without a recovery."""
     segment, written = None, 0
-    for pid in processes_in(data) if data.exists() else ():
+    for pid in processes_in(data):
         with contextlib.suppress(OSError):
             title = Path(f"/proc/{pid}/cmdline").read_text(errors="replace")
             if ": startup" in title:

@@ -46,8 +46,29 @@ class Lineage:
 
 def describe(position: WalPosition) -> str:
     """Format a position as PostgreSQL's own tools do."""
-    high, low = divmod(position.offset, 1 << 32)
-    return f"timeline {position.timeline}, WAL position {high:X}/{low:X}"
+    return f"timeline {position.timeline}, WAL position {lsn_of(position.offset)}"
+
+
+def offset_of(lsn: str) -> int:
+    """Convert an LSN such as 0/3000060 to a number."""
+    high, _, low = lsn.partition("/")
+    return int(high, 16) << 32 | int(low, 16)
+
+
+def lsn_of(offset: int) -> str:
+    """Convert a number to an LSN."""
+    return f"{offset >> 32:X}/{offset & 0xFFFFFFFF:X}"
+
+
+def segment_suffix(offset: int, segment_bytes: int) -> str:
+    """Return the name of the WAL segment that holds an offset, without its timeline."""
+    high, low = divmod(offset, 1 << 32)
+    return f"{high:08X}{low // segment_bytes:08X}"
+
+
+def segment_start(name: str, segment_bytes: int) -> int:
+    """Return the offset at which the WAL segment with this name begins."""
+    return (int(name[8:16], 16) << 32) + int(name[16:24], 16) * segment_bytes
 
 
 def history_name(timeline: int) -> str:
@@ -80,8 +101,7 @@ def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Line
     it cannot follow. A timeline without a history is the last choice: pg_resetwal creates such a timeline, but so does
     a rewind that leaves a segment of the abandoned one behind.
     """
-    high, low = divmod(offset - 1, 1 << 32)
-    segments = (data / "pg_wal").glob(f"{'[0-9A-F]' * 8}{high:08X}{low // segment_bytes:08X}")
+    segments = (data / "pg_wal").glob("[0-9A-F]" * 8 + segment_suffix(offset - 1, segment_bytes))
     histories = {each: parse_history(read_history(data, each)) for each in map(_timeline_of, segments)}
     for timeline in sorted(histories, key=lambda each: (each == 1 or bool(histories[each]), each), reverse=True):
         ancestors = histories[timeline]
@@ -121,8 +141,8 @@ def remove_diverged_histories(data: Path, control: Mapping[str, str]) -> list[in
     """
     if (data / "backup_label").exists():
         return []  # Recovery starts from the label, not from the control file.
-    checkpoint = int(control["Latest checkpoint's TimeLineID"]), _offset(control["Latest checkpoint location"]) + 1
-    minimum = int(control["Min recovery ending loc's timeline"]), _offset(control["Minimum recovery ending location"])
+    checkpoint = int(control["Latest checkpoint's TimeLineID"]), offset_of(control["Latest checkpoint location"]) + 1
+    minimum = int(control["Min recovery ending loc's timeline"]), offset_of(control["Minimum recovery ending location"])
     reached = [(timeline, offset) for timeline, offset in (checkpoint, minimum) if offset]
     removed = []
     while (newest := newest_timeline(data)) > max(reached)[0]:
@@ -145,11 +165,6 @@ def remove_abandoned_segments(data: Path) -> None:
     for path in list((data / "pg_wal").glob("[0-9A-F]" * 24)):
         if _timeline_of(path) not in kept:
             path.unlink()
-
-
-def _offset(lsn: str) -> int:
-    high, _, low = lsn.partition("/")
-    return int(high, 16) << 32 | int(low, 16)
 
 
 def _timeline_of(segment: Path) -> int:
