@@ -382,6 +382,3 @@ class ClusterAccess(Protocol):
 
     def node_id(self) -> NodeId:
         """Return this node's id."""
-
-    def stop_service(self) -> None:
-        """Begin a clean stop of this node's service, and return immediately."""

@@ -548,8 +548,6 @@ class ClusterClient:
                 self._endpoints.append(self._endpoints.pop(0))  # type: ignore[arg-type]
                 continue
             return self._wrap(object_, connected)
-        if not problems:
-            raise ClusterError("no-certificate", "The certificate directory lists no node addresses.")
         if len(problems) == 1:
             raise problems[0]
         message = "No node of the cluster answers: " + " ".join(problem.message for problem in problems)

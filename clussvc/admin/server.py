@@ -49,7 +49,7 @@ from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, operators_gid
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
 from clussvc.linux.connection_table import ConnectionTable, shut_down
-from clussvc.linux.net.freebind import bind_early
+from clussvc.linux.net.freebind import listen_early
 from clussvc.model.errors import ClusterError
 from clussvc.ports import ClusterAccess
 from clussvc.tls import load_keys, named_context, server_context
@@ -504,23 +504,12 @@ def _named_context(tls: TlsSettings, names: tuple[str, ...], addresses: tuple[st
 
 def _listen_tcp(tls: TlsSettings) -> socket.socket:
     try:
-        family, kind, protocol, _, address = socket.getaddrinfo(
-            tls.host, tls.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-        )[0]
-        listening = socket.socket(family, kind, protocol)
-        try:
-            listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            bind_early(listening, address)
-            listening.listen(BACKLOG)
-        except BaseException:
-            listening.close()
-            raise
+        return listen_early(tls.host, tls.port, BACKLOG)
     except OSError as problem:
         raise ClusterError(
             "admin-listen",
             f"remote administration cannot listen on {tls.host}:{tls.port}: {problem}; choose another admin_port",
         ) from problem
-    return listening
 
 
 def _listen_unix(path: Path) -> socket.socket:

@@ -8,20 +8,15 @@ import socket
 import ssl
 from typing import Any
 
-from clussvc.linux.net.freebind import bind_early
+from clussvc.linux.net.freebind import listen_early
 from clussvc.model.errors import ClusterError
 
 
 def listen(address: str, port: int, *, waiting_max: int) -> socket.socket:
     """Return a listening socket with a backlog of ``waiting_max``. Raises ClusterError(``address-unavailable``)."""
-    family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    listener = socket.socket(family, socket.SOCK_STREAM)
     try:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        bind_early(listener, (address, port))
-        listener.listen(waiting_max)
+        listener = listen_early(address, port, waiting_max)
     except OSError as error:
-        listener.close()
         raise ClusterError(
             "address-unavailable",
             f"cannot listen on {address} port {port}: {error.strerror}; check 'addresses' and 'port' in the node "

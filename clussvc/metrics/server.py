@@ -7,7 +7,6 @@ This built-in Prometheus exporter also provides the health endpoint.
 
 from __future__ import annotations
 
-import ipaddress
 import json
 import logging
 import socket
@@ -25,7 +24,7 @@ from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.resilience import ResilienceCache
 from clussvc.diagnostics.rules.replication import reporting_nodes
 from clussvc.http_server import PLAIN_TEXT, HttpServer, Limits, Request, Response
-from clussvc.linux.net.freebind import bind_early
+from clussvc.linux.net.freebind import listen_early
 from clussvc.metrics import health
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.families import MetricsInput, families
@@ -163,14 +162,8 @@ def _response(status: int, text: str, content_type: str = PLAIN_TEXT) -> Respons
 
 
 def _listen(host: str, port: int) -> socket.socket:
-    family = socket.AF_INET6 if ipaddress.ip_address(host).version == 6 else socket.AF_INET
-    listening = socket.socket(family, socket.SOCK_STREAM)
     try:
-        listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        bind_early(listening, (host, port))
-        listening.listen(BACKLOG)
+        return listen_early(host, port, BACKLOG)
     except OSError as error:
-        listening.close()
         message = f"metrics cannot be served at {host}:{port}: {error.strerror}; set MetricsPort to another port"
         raise ClusterError("metrics-listen", message) from error
-    return listening

@@ -11,7 +11,7 @@ Cycle detection lets callers refuse a circular dependency.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
@@ -42,6 +42,14 @@ def providers_closure(graph: Graph, start: Iterable[ResourceId]) -> tuple[Resour
 def dependents_closure(graph: Graph, start: Iterable[ResourceId]) -> tuple[ResourceId, ...]:
     """Return ``start`` and all its direct and indirect dependents, nearest first."""
     return _closure(reversed_graph(graph), start)
+
+
+def dependents_first(resources: Sequence[Resource]) -> Iterator[Resource]:
+    """Yield the resources in an order in which they can be deleted."""
+    while resources:
+        needed = {provider for resource in resources for provider in resource.depends_on}
+        yield from (resource for resource in resources if resource.id not in needed)
+        resources = [resource for resource in resources if resource.id in needed]
 
 
 def is_optional(resource: Resource, provider: ResourceId) -> bool:

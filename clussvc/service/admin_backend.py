@@ -159,10 +159,6 @@ class AdminBackend:
             Backup(config=self.config(), index=self.view().index, at_ms=self._clock.wall_ms(), keys=keys)
         )
 
-    def stop_service(self) -> None:
-        """Begin a clean stop."""
-        self._runtime.stop_service()
-
     # --- Certificates and the web console -----------------------------------------------------------------------------
 
     def make_join_token(self, *, node_name: str, valid_s: int) -> str | Report:

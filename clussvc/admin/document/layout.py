@@ -29,6 +29,8 @@ SECTIONS: Final[Mapping[str, str]] = {
     "fence devices": "Fence",
 }
 """The sections other than ``cluster``, each with the API object that changes its entries."""
+SECTION_OF: Final[Mapping[str, str]] = {object_.lower(): section for section, object_ in SECTIONS.items()}
+"""The same sections, by the kind of their objects."""
 PARAMETERS: Final = PRIVATE.removesuffix("/")
 ATTRIBUTES: Final = ATTRIBUTE.removesuffix("/")
 RESOURCES: Final = "Resources"

@@ -59,7 +59,7 @@ from clussvc.model.settings import Timing
 from clussvc.model.user_input.foreign_keys import hint_for
 from clussvc.model.user_input.programs import FILE_LISTS
 from clussvc.resources.checkpoints import normalize_path
-from clussvc.resources.dependency import disabled_resources
+from clussvc.resources.dependency import dependents_first, disabled_resources
 from clussvc.resources.known_types import find_type, type_of
 
 
@@ -165,10 +165,7 @@ class _Planner:
         """Yield the deletions of resources and fence devices, dependents before their providers."""
         named = {name.casefold() for _, name, _ in members}
         gone = [one for one in self._config.resources.values() if self._is_deleted("resource", one, named)]
-        while gone:
-            needed = {provider for one in gone for provider in one.depends_on}
-            yield from (api.resource.delete(one.name) for one in gone if one.id not in needed)
-            gone = [one for one in gone if one.id in needed]
+        yield from (api.resource.delete(one.name) for one in dependents_first(gone))
         named = {name.casefold() for name in self._section("fence devices")}
         for device in self._config.fence_devices.values():
             if self._is_deleted("fence", device, named):

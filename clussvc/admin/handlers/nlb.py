@@ -11,7 +11,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping
 from dataclasses import replace
-from ipaddress import ip_address
 from typing import TYPE_CHECKING, cast
 
 from clussvc import api
@@ -51,6 +50,7 @@ from clussvc.nlb.control import (
 )
 from clussvc.nlb.farm_state import Farm, farm_of
 from clussvc.nlb.mac import mac_text
+from clussvc.resources.addresses import parse_address
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import (
@@ -352,7 +352,7 @@ class NlbHandler(Handler):
     def nlb_cluster(self, name: str) -> tuple[Resource, NlbProperties]:
         """Return the NLB cluster with that address, full name or resource name. Raises Refused."""
         wanted = name.strip().casefold()
-        address = _address(wanted)
+        address = parse_address(wanted)
         everything = self.all_nlb_clusters()
         for resource, instance in everything:
             names = {resource.name.casefold(), instance.cluster.name.casefold()}
@@ -494,13 +494,6 @@ def _scope(ports: str) -> RuleScope:
     if scope is None:
         raise BadArgument("{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.", ports=ports)
     return scope
-
-
-def _address(text: str) -> object | None:
-    try:
-        return ip_address(text)
-    except ValueError:
-        return None
 
 
 def _not_found(message: str) -> Report:

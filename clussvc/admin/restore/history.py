@@ -20,6 +20,7 @@ from clussvc.admin.document.layout import (
     LEFT_OUT,
     PARAMETERS,
     RESOURCES,
+    SECTION_OF,
     SECTIONS,
     TYPE,
     WISH,
@@ -50,13 +51,6 @@ Key = tuple[str, str]
 NAME_PROPERTIES: Final = ("Name", "NodeName")
 _SET_AT_CREATION: Final = (TYPE, AGENT)
 """Read-only properties that are given at creation."""
-_SECTION_OF: Final = {
-    "network": "networks",
-    "node": "nodes",
-    "resourcetype": "resource types",
-    "group": "groups",
-    "fence": "fence devices",
-}
 _REFERENCE_PROPERTIES: Final = {
     "group": (GROUP, *REFERENCE_PROPERTIES),
     "resource": (DEPENDENCIES,),
@@ -202,7 +196,7 @@ def earlier_document(config: Config, found: EarlierState, *, desired_states: boo
             if group is not None:
                 document["groups"].setdefault(group, {}).setdefault(RESOURCES, {})[name] = entry
         elif kind != "node" or config.node_named(name) is not None:
-            document[_SECTION_OF[kind]].setdefault(name, {}).update(entry)
+            document[SECTION_OF[kind]].setdefault(name, {}).update(entry)
     return document
 
 

@@ -15,6 +15,7 @@ from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.link_problems import running_outside
 from clussvc.diagnostics.rules.patching import patch_advice
+from clussvc.diagnostics.rules.subjects import of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
@@ -238,13 +239,8 @@ def replication_problems(situation: Snapshot) -> Iterator[Problem]:
         for each in behind:
             if each.resource is not None and each.role == REPLICA:
                 state = "not a candidate for promotion" if each.in_sync is None else "out of sync"
-                yield Problem(
+                yield of_resource(config, each.resource)(
                     code="replica-out-of-sync",
-                    health=Health.DEGRADED,
-                    kind="resource",
-                    object=each.resource.name,
-                    group=service.group.name,
-                    node=each.node.name,
                     summary=f"{each.resource.name} on {each.node.name} is {state}",
                     cause=_cause(situation, service, each),
                     next_step=_next_step(situation, service, each),
@@ -254,13 +250,9 @@ def replication_problems(situation: Snapshot) -> Iterator[Problem]:
 def _blocked_commits(config: Config, service: Replication) -> Iterator[Problem]:
     if service.blocks_commits:
         group = config.groups[service.primary.group]
-        yield Problem(
+        yield of_resource(config, service.primary)(
             code="commits-blocked",
             health=Health.FAILED,
-            kind="resource",
-            object=service.primary.name,
-            group=group.name,
-            node=config.node_name(group.owned),
             summary=f"{group.name} acknowledges no commits",
             cause="too few replicas are in sync for strict mode",
             next_step=advice(
@@ -278,13 +270,8 @@ def _disconnected_exclusions(situation: Snapshot, service: Replication) -> Itera
     for each in service.replicas:
         disconnected = each.exclusion and each.role == REPLICA and each.status.startswith(NOT_STREAMING)
         if disconnected and each.resource and not node_options(config, service.primary, each.node.id).delay_s:
-            yield Problem(
+            yield of_resource(config, each.resource)(
                 code="replica-not-streaming",
-                health=Health.DEGRADED,
-                kind="resource",
-                object=each.resource.name,
-                group=service.group.name,
-                node=each.node.name,
                 summary=f"{each.resource.name} on {each.node.name} does not replicate",
                 cause=f"the replica on {each.node.name} {each.status}",
                 next_step=_next_step(situation, service, each),
@@ -312,13 +299,8 @@ def _lost_redundancy(situation: Snapshot, service: Replication, behind: list[Rep
     alone = len(behind) >= others
     ready = "to promote" if service.sync_replicas is None else "in sync"
     causes = dict.fromkeys(_cause(situation, service, each) for each in behind[:CAUSES_MAX])
-    return Problem(
+    return of_resource(config, service.primary)(
         code="no-sync-replica" if alone else "replication-degraded",
-        health=Health.DEGRADED,
-        kind="resource",
-        object=service.primary.name,
-        group=group.name,
-        node=config.node_name(group.owned),
         summary=f"{group.name} has no replica {ready} and cannot fail over"
         if alone
         else f"{group.name} has only {others - len(behind)} of {others} replicas {ready}",
@@ -429,13 +411,8 @@ def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
             if lowered := _LOWERED_SETTINGS.search(each.status):
                 cause += f", and a switchover cannot lower {lowered[1]}"
                 step = restart_advice("Restart the primary on its node:", config, service.primary)
-            yield Problem(
+            yield of_resource(config, service.primary)(
                 code=RESTART_PENDING,
-                health=Health.DEGRADED,
-                kind="resource",
-                object=service.primary.name,
-                group=group,
-                node=each.node.name,
                 summary=f"{service.primary.name} has a restart pending",
                 cause=cause,
                 next_step=step,

@@ -21,3 +21,17 @@ def bind_early(opened: socket.socket, where: Any) -> None:
     else:
         opened.setsockopt(socket.IPPROTO_IP, _IP_FREEBIND, 1)
     opened.bind(where)
+
+
+def listen_early(host: str, port: int, backlog: int) -> socket.socket:
+    """Return a TCP socket that listens on an address that this machine has or will have. Raises OSError."""
+    family, kind, protocol, _, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
+    listening = socket.socket(family, kind, protocol)
+    try:
+        listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        bind_early(listening, where)
+        listening.listen(backlog)
+    except BaseException:
+        listening.close()
+        raise
+    return listening

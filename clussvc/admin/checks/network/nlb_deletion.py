@@ -7,6 +7,7 @@ from clussvc.admin.handlers.base import Refused
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
+from clussvc.resources.dependency import dependents_first
 
 
 def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool) -> list[Resource]:
@@ -24,9 +25,4 @@ def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool
         raise Refused(Report(code="dependents-exist", status=5001, message=message))
     for each in left:
         refuse_if_followed(config, each, doomed)
-    ordered: list[Resource] = []
-    while left:
-        needed = {provider for each in left for provider in each.depends_on}
-        ordered += [each for each in left if each.id not in needed]
-        left = [each for each in left if each.id in needed]
-    return ordered
+    return list(dependents_first(left))

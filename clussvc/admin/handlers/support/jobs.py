@@ -10,7 +10,7 @@ from clussvc.api.requests import Plain
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import mount_point_of
 from clussvc.model.messages import Message
-from clussvc.model.reports import Report, needs_level
+from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.operations.jobs import only_reads
 from clussvc.packages.discovery import manifest_of, manifests
@@ -22,8 +22,7 @@ ANY_TYPE: Final = "replica"
 
 def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str, name: str, arguments: str) -> Plain:
     """Answer ``Resource.start_job``."""
-    if handler.config.level < JOBS_LEVEL:
-        raise Refused(needs_level(JOBS_LEVEL, handler.config.level))
+    handler.require_level(JOBS_LEVEL)
     given = json_object(arguments)
     if not only_reads(name):
         handler.catch_up()
