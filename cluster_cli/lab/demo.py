@@ -11,18 +11,16 @@ a step fails, the demo prints the end of each service log and exits with a non-z
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
 import select
 import shlex
-import shutil
 import signal
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from types import FrameType
@@ -298,16 +296,6 @@ def fetch_page(lab: Lab) -> str:
 # --- command line -----------------------------------------------------------------------------------------------------
 
 
-@contextlib.contextmanager
-def temporary_directory() -> Iterator[Path]:
-    """Create a temporary directory for all files of the machines, and remove it afterwards."""
-    directory = Path(tempfile.mkdtemp(prefix="lab-"))
-    try:
-        yield directory
-    finally:
-        shutil.rmtree(directory, ignore_errors=True)
-
-
 def parse(words: list[str] | None = None) -> argparse.Namespace:
     """Parse the options of the demo."""
     parser = argparse.ArgumentParser(
@@ -346,9 +334,9 @@ def main() -> int:
     signal.signal(signal.SIGTERM, _exit_on_signal)
     signal.signal(signal.SIGHUP, _exit_on_signal)
     narrator = Narrator()
-    with temporary_directory() as directory:
+    with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as directory:
         try:
-            with _lab(narrator, directory, keep=arguments.keep) as lab:
+            with _lab(narrator, Path(directory), keep=arguments.keep) as lab:
                 try:
                     run_demo(narrator, lab, arguments)
                     if arguments.keep:

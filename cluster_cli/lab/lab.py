@@ -30,7 +30,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from types import TracebackType
 from typing import IO, ClassVar, Final, Literal, Protocol
 
 from clussvc.linux.host.distribution import detect
@@ -83,6 +82,13 @@ def eventually(predicate: Callable[[], object], what: str, *, timeout_s: float =
 def missing_programs() -> list[str]:
     """Return the programs that the lab needs and that are not installed."""
     return [program for program in NEEDED_PROGRAMS if shutil.which(program) is None]
+
+
+def require_programs(**packages: str) -> None:
+    """Raise LabError unless these programs, each given with its package, are installed."""
+    if missing := [program for program in packages if shutil.which(program) is None]:
+        command = detect().install_command(*dict.fromkeys(packages[program] for program in missing))
+        raise LabError(f"missing programs: {', '.join(missing)}; install them with '{command}'")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -141,6 +147,12 @@ class Holder:
     def enter(self, *words: str) -> list[str]:
         """Return the command line that runs a command in the holder's network namespace."""
         return ["nsenter", "-t", str(self.pid), "-n", "--", *words]
+
+    def run(self, *words: str, script: str = "") -> subprocess.CompletedProcess[str]:
+        """Run a short command in the holder's network namespace, with a script as its input."""
+        return subprocess.run(
+            self.enter(*words), input=script, capture_output=True, text=True, timeout=START_TIMEOUT_S, check=False
+        )
 
     def stop(self) -> None:
         """Kill the holder and wait for it to exit, which releases its namespaces."""
@@ -480,10 +492,9 @@ class Probe:
 
     def __init__(self, lab: Lab, address: str, port: int, rate_hz: int, limit_ms: int, machine: Holder) -> None:
         self.path = lab.directory / f"probe-{time.monotonic_ns()}.jsonl"
-        program = Path(__file__).with_name("probe.py")
         self._process = subprocess.Popen(
             machine.enter(
-                *(sys.executable, "-m", f"cluster_cli.lab.{program.stem}", "--address", address, "--port", str(port)),
+                *(sys.executable, "-m", "cluster_cli.lab.probe", "--address", address, "--port", str(port)),
                 *("--rate", str(rate_hz), "--limit-ms", str(limit_ms), "--output", str(self.path)),
             ),
             stdin=subprocess.PIPE,
@@ -600,9 +611,7 @@ class Lab:
     def __enter__(self) -> Lab:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
     def __getitem__(self, number: int) -> Node:
@@ -638,7 +647,7 @@ class Lab:
             f"link add {port} type veth peer name eth{network} address {mac} netns {holder.pid}",
             f"link set {port} master {self._bridge_for(address, network)} up",
         )
-        self._ip(
+        self.holder_ip(
             holder,
             "link set lo up",
             f"address add {address}/{PREFIX_6} dev eth{network} nodad"
@@ -649,7 +658,7 @@ class Lab:
 
     def switch_ip(self, *lines: str, check: bool = True) -> None:
         """Run ip(8) commands on the switch."""
-        self._ip(self._switch, *lines, check=check)
+        self.holder_ip(self._switch, *lines, check=check)
 
     def enable_igmp_snooping(self) -> None:
         """Enable IGMP snooping and the IGMP querier on the bridge."""
@@ -660,28 +669,25 @@ class Lab:
 
     def multicast_members(self, group: str) -> set[str]:
         """Return the switch ports that have members of a multicast group."""
-        shown = subprocess.run(
-            ["nsenter", "-t", str(self._switch.pid), "-n", "--", "bridge", "mdb", "show", "dev", "br0"],
-            capture_output=True,
-            text=True,
-            timeout=START_TIMEOUT_S,
-            check=True,
-        ).stdout
-        lines = [line.split() for line in shown.splitlines() if group in line.split()]
+        shown = self._switch.run("bridge", "mdb", "show", "dev", "br0")
+        shown.check_returncode()
+        lines = [line.split() for line in shown.stdout.splitlines() if group in line.split()]
         return {words[words.index("port") + 1] for words in lines}
 
-    def holder_ip(self, holder: Holder, *lines: str) -> None:
-        """Run ip(8) commands on a machine from ``add_machine``."""
-        self._ip(holder, *lines)
+    def holder_ip(self, holder: Holder, *lines: str, check: bool = True) -> None:
+        """Run ip(8) commands on a machine, such as one from ``add_machine``."""
+        completed = holder.run("ip", "-batch", "-", script="\n".join(lines) + "\n")
+        if check and completed.returncode:
+            raise LabError(f"ip(8) failed: {completed.stderr.strip()} (commands: {'; '.join(lines)})")
 
     def client_ip(self, *lines: str) -> None:
         """Run ip(8) commands on the client."""
-        self._ip(self._client, *lines)
+        self.holder_ip(self._client, *lines)
 
     def node_ip(self, node: Node, *lines: str) -> None:
         """Run ip(8) commands on a node."""
         assert node.holder is not None
-        self._ip(node.holder, *lines)
+        self.holder_ip(node.holder, *lines)
 
     def split(self, *nodes: Node) -> None:
         """Partition the network: move these nodes to a separate bridge, away from the others and the client. All links
@@ -741,25 +747,15 @@ class Lab:
     def _set_drops(self, percent_lost: dict[drops.Flow, int]) -> None:
         if percent_lost == self._percent_lost:
             return
-        if shutil.which("nft") is None:
-            raise LabError(f"missing program: nft; install it with '{detect().install_command('nftables')}'")
-        completed = subprocess.run(
-            self._switch.enter("nft", "-f", "-"),
-            input=drops.ruleset(percent_lost),
-            capture_output=True,
-            text=True,
-            timeout=START_TIMEOUT_S,
-            check=False,
-        )
+        require_programs(nft="nftables")
+        completed = self._switch.run("nft", "-f", "-", script=drops.ruleset(percent_lost))
         if completed.returncode:
             raise LabError(f"nft(8) failed; the kernel needs nftables for bridges: {completed.stderr.strip()}")
         self._percent_lost = percent_lost
 
     def on_switch(self, *words: str) -> None:
         """Run a command on the switch."""
-        subprocess.run(
-            ["nsenter", "-t", str(self._switch.pid), "-n", "--", *words], check=True, timeout=START_TIMEOUT_S
-        )
+        subprocess.run(self._switch.enter(*words), check=True, timeout=START_TIMEOUT_S)
 
     def close(self) -> None:
         """Shut the lab down. Raises LabError if any of its processes remains."""
@@ -784,19 +780,6 @@ class Lab:
         self._holders.append(holder)
         self._seen |= holder.namespaces
         return holder
-
-    @staticmethod
-    def _ip(holder: Holder, *lines: str, check: bool = True) -> None:
-        completed = subprocess.run(
-            ["nsenter", "-t", str(holder.pid), "-n", "--", "ip", "-batch", "-"],
-            input="\n".join(lines) + "\n",
-            capture_output=True,
-            text=True,
-            timeout=START_TIMEOUT_S,
-            check=False,
-        )
-        if check and completed.returncode:
-            raise LabError(f"ip(8) failed: {completed.stderr.strip()} (commands: {'; '.join(lines)})")
 
 
 def _ports(endpoint: Endpoint, network: int | None) -> Sequence[str | None]:

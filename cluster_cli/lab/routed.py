@@ -8,15 +8,23 @@ A delay is made by wirefilter(1) between two tap devices, because not every kern
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.host.distribution import detect
 from cluster_cli.lab import private_dirs
-from cluster_cli.lab.lab import PREFIX_6, START_TIMEOUT_S, Holder, Lab, LabError, Node, environment, eventually
+from cluster_cli.lab.lab import (
+    PREFIX_6,
+    START_TIMEOUT_S,
+    Holder,
+    Lab,
+    LabError,
+    Node,
+    environment,
+    eventually,
+    require_programs,
+)
 
 SITES_MAX: Final = 8
 ROUND_TRIP_MS_MAX: Final = 2_000
@@ -87,7 +95,7 @@ class RoutedLab(Lab):
         to the router and to site 0, it is half as long.
         """
         if round_trip_ms:
-            _require(vde_switch="vde-switch", wirefilter="vde-wirefilter")
+            require_programs(vde_switch="vde-switch", wirefilter="vde-wirefilter")
         self.sites = len(sites)
         self._round_trip_ms = round_trip_ms
         self._node_sites = [site for site, count in enumerate(sites, 1) for _ in range(count)]
@@ -177,7 +185,7 @@ class RoutedLab(Lab):
             raise LabError(f"name one or two of the lab's sites, which are 0 to {self.sites}")
 
     def _drop_between(self, pairs: set[tuple[int, int]]) -> None:
-        _require(nft="nftables")
+        require_programs(nft="nftables")
         both_ways = [*pairs, *(pair[::-1] for pair in pairs)]
         self.router.check(
             "nft",
@@ -204,8 +212,7 @@ class RoutedLab(Lab):
         )
 
     def _forwards(self, port: str) -> bool:
-        words = self._switch.enter("bridge", "link", "show", "dev", port)
-        return b"state forwarding" in subprocess.run(words, capture_output=True, check=False).stdout
+        return "state forwarding" in self._switch.run("bridge", "link", "show", "dev", port).stdout
 
     def _start_on_switch(self, *words: str) -> None:
         # These programs exit at the end of their input, so the pipe is their lifeline.
@@ -214,10 +221,3 @@ class RoutedLab(Lab):
             self._delays.append(
                 subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=environment())
             )
-
-
-def _require(**packages: str) -> None:
-    """Raise LabError unless these programs, each given with its package, are installed."""
-    if missing := [program for program in packages if shutil.which(program) is None]:
-        command = detect().install_command(*(packages[program] for program in missing))
-        raise LabError(f"missing programs: {', '.join(missing)}; install them with '{command}'")
