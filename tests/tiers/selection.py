@@ -14,7 +14,7 @@ FAST = ("unit", "scenarios", "docs", "packets", "test_lint.py", "test_layers.py"
 LONGEST_FIRST = ("test_lint.py", "guides", "releases", "torture", "cluster", "systemd", "simulation", "adapters")
 SERVERS = ("adapters/resources/types/", "cluster/resources/", "guides/", "releases/test_services_under_load.py")
 """Tests that start third-party servers."""
-ROOT_ONLY = ("cluster", "guides", "systemd", "postgresql", "sites", "file_servers")
+ROOT_ONLY = ("cluster", "guides", "systemd", "postgresql", "mariadb", "sites", "file_servers")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

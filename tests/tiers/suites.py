@@ -55,6 +55,7 @@ SUITES = (
     Suite("cluster", "all", "the other tests of real clusters", has_deadlines=True),
     Suite("releases", "all", "clusters of every earlier release", has_deadlines=True),
     Suite("guides", "all", "every guide, command by command", has_deadlines=True),
+    Suite("mariadb", "all", "faults, settings and adoption of replicated MariaDB", has_deadlines=True),
     _scripted("postgresql", "settings, backups, restores and upgrades of PostgreSQL"),
     _scripted("sites", "routed networks, sites, witnesses and mocks of cloud APIs"),
     _scripted("file-servers", "SMB, NFS and Active Directory"),

@@ -1,0 +1,148 @@
+"""Mistakes of users and administrators, and routine changes, on a running database."""
+
+import contextlib
+import subprocess
+
+import pytest
+
+from cluster_cli.lab.lab import NETWORK, PREFIX
+from tests.lab.mariadb import FOLDER, MOUNT_POINT, NEEDS_MARIADB, SMALL, Database
+from tests.waiting import wait_until
+
+pytestmark = NEEDS_MARIADB
+WRITABLE = "SET SESSION TRANSACTION READ WRITE"
+
+
+def replica_group(database, node):
+    instances = database.cluster.query("group", "DB Replicas", on=node)[0]["instances"]
+    return next(instance["name"] for instance in instances if instance["node"] == node.name)
+
+
+def test_a_healthy_database_is_reported_as_such(database):
+    database.settle()
+    database.wait_for_text(": ok", "status")
+
+
+@pytest.mark.parametrize(
+    ("variable", "wrong", "right"),
+    [("rpl_semi_sync_master_enabled", 0, "1"), ("rpl_semi_sync_master_timeout", 1, "4000000000000"), ("sync_binlog", 0, "1")],
+)
+def test_the_primary_is_set_back(database, variable, wrong, right):
+    primary, *_ = database.settle()
+    database.sql(primary, f"SET GLOBAL {variable} = {wrong}")
+    database.wait_for_result(primary, f"SELECT @@{variable}", right)
+    database.wait_for_text("is being restored" if "enabled" in variable else f"{variable}={wrong}", "events")
+
+
+def test_a_replica_is_set_back(database):
+    _, acknowledger, spare = database.settle()
+    assert "READ ONLY" in database.run_sql(spare, "INSERT INTO shop.numbers VALUES (1)").stderr
+    with database.writing():
+        database.sql(acknowledger, "SET GLOBAL read_only = 0; STOP SLAVE")
+        database.sql(spare, "STOP SLAVE IO_THREAD; SET GLOBAL rpl_semi_sync_slave_enabled = 1; START SLAVE IO_THREAD")
+        database.wait_for_result(acknowledger, "SELECT @@read_only", "1")
+    database.wait_for_result(database.settle()[2], "SELECT @@rpl_semi_sync_slave_enabled", "0")
+
+
+def test_errant_transactions_are_kept_aside(database):
+    _, acknowledger, _ = database.settle()
+    database.sql(acknowledger, f"{WRITABLE}; CREATE DATABASE errant")
+    wait_until(lambda: database.kept(acknowledger), "the data are set aside")
+    database.settle()
+    (kept,) = database.kept(acknowledger)
+    assert "errant" in acknowledger.run("ls", f"{FOLDER}/{kept}").stdout
+    assert "" == database.sql(acknowledger, "SHOW DATABASES LIKE 'errant'")
+    database.remove_kept(acknowledger)
+
+
+def test_a_replica_whose_binary_logs_were_purged_is_cloned(database):
+    primary, _, spare = database.settle()
+    group = replica_group(database, spare)
+    database.command("group", "stop", group, "--timeout", "60")
+    with database.writing():
+        database.sql(primary, "FLUSH BINARY LOGS")
+        purge = "PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY; SHOW BINARY LOGS"
+        wait_until(lambda: "\n" not in database.sql(primary, purge), "one binary log is left")
+        database.command("group", "start", group, "--timeout", "60")
+    assert "outdated" in database.kept(spare)[0]
+    database.remove_kept(spare)
+
+
+def test_a_broken_sql_thread_is_reported_and_its_node_is_not_promoted(database):
+    primary, acknowledger, spare = database.settle()
+    database.sql(acknowledger, f"{WRITABLE}; SET sql_log_bin = 0; INSERT INTO shop.numbers VALUES (5)")
+    database.sql(primary, "INSERT INTO shop.numbers VALUES (5)")
+    database.wait_for_text("error 1062", "status")
+    wait_until(lambda: spare.name in database.state()["in_step"], "the spare is in sync")
+    assert primary.cluster("group", "move", "DB", acknowledger.name).returncode
+
+    database.sql(acknowledger, f"{WRITABLE}; SET sql_log_bin = 0; DELETE FROM shop.numbers WHERE n = 5")
+    database.settle()
+    database.wait_for_result(acknowledger, "SELECT n FROM shop.numbers WHERE n = 5", "5")
+
+
+def test_settings_are_checked_and_applied_live(database):
+    primary, *_ = nodes = database.settle()
+    for setting, complaint in [("max_conections=5", "unknown variable"), ("sync_binlog=0", "could lose commits")]:
+        refused = primary.cluster("resource", "set", "DB Replica", f"Settings={','.join(SMALL)},{setting}")
+        assert refused.returncode
+        assert complaint in refused.stderr
+
+    database.set_settings("max_allowed_packet=32M", "sql_mode=ANSI_QUOTES,NO_ZERO_DATE", "back_log=99")
+    for node in nodes:
+        database.wait_for_result(node, "SELECT @@max_allowed_packet, @@sql_mode", "33554432\tANSI_QUOTES,NO_ZERO_DATE")
+    database.wait_for_text("a restart is needed for back_log", "status")
+    with database.writing():
+        database.command("resource", "restart", "DB Replica", "--timeout", "120")
+    assert ["99"] * 3 == [database.sql(node, "SELECT @@back_log") for node in nodes]
+
+
+def test_a_full_server_is_busy_and_can_be_switched_over(database):
+    primary, acknowledger, _ = database.settle()
+    database.set_settings("back_log=99", "max_connections=12")
+    database.wait_for_result(primary, "SELECT @@max_connections", "12")
+    server_id = database.sql(primary, "SELECT @@server_id")
+    sleeper = primary.enter("mariadb", "--no-defaults", "-S", f"{FOLDER}/run/mariadb.sock", "-e", "DO SLEEP(600)")
+    with contextlib.ExitStack() as sessions:
+        for _ in range(12):
+            sessions.enter_context(subprocess.Popen(sleeper, stderr=subprocess.DEVNULL))
+        try:
+            database.wait_for_text("connections are in use", "status")
+        finally:
+            database.move(acknowledger)
+    assert server_id == database.sql(primary, "SELECT @@server_id")
+    database.set_settings("back_log=99")
+
+
+def test_enabled_events_run_on_the_primary_only(database):
+    primary, acknowledger, spare = database.settle()
+    database.set_settings("back_log=99", "event_scheduler=ON")
+    event = "ON SCHEDULE EVERY 1 SECOND {} DO REPLACE INTO shop.runs VALUES ('{}', @@server_id)"
+    database.sql(primary, "CREATE TABLE shop.runs (name CHAR(3), server BIGINT, PRIMARY KEY (name, server))")
+    database.sql(primary, f"CREATE EVENT shop.on_ {event.format('', 'on')}")
+    database.sql(primary, f"CREATE EVENT shop.off {event.format('DISABLE', 'off')}")
+    enabled = "SELECT event_name FROM information_schema.events WHERE status = 'ENABLED'"
+    database.wait_for_result(acknowledger, enabled, "on_")
+    database.move(acknowledger)
+    database.wait_for_result(spare, "SELECT name, COUNT(*) FROM shop.runs GROUP BY name", "on\t2")
+    assert [] == database.kept(primary)
+    database.sql(acknowledger, "DROP EVENT shop.on_")
+
+
+def test_tables_that_are_not_transactional_cause_a_warning(database):
+    primary, *_ = database.settle()
+    database.sql(primary, "CREATE TABLE shop.old (n INT) ENGINE = MyISAM")
+    database.wait_for_text("such as shop.old", "status")
+    database.sql(primary, "DROP TABLE shop.old")
+
+
+def test_a_second_database_needs_its_own_folder_and_ports(database):
+    primary, *_ = database.settle()
+    create = "group", "create", "TWO", "--template", "mariadb-ha", f"address={NETWORK}.202/{PREFIX}"
+    assert primary.cluster(*create, f"folder={FOLDER}", "port=3307").returncode
+    assert primary.cluster(*create, f"folder={MOUNT_POINT}/two").returncode
+
+    second = Database(database.lab, "TWO", f"{MOUNT_POINT}/two")
+    second.create(f"address={NETWORK}.202/{PREFIX}", "port=3307")
+    with database.writing():
+        second.move(second.settle()[1])
