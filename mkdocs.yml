@@ -81,6 +81,7 @@ nav:
           - how-to/samba-settings.md
           - how-to/nfs.md
           - how-to/import-file-server.md
+          - how-to/mariadb.md
           - how-to/other-servers.md
           - how-to/virtual-machines.md
           - how-to/distributed-transactions.md
@@ -202,6 +203,7 @@ nav:
           - decisions/parallel-groups.md
           - decisions/group-dependencies.md
           - decisions/primary-election.md
+          - decisions/mariadb.md
           - decisions/wal-archive.md
           - decisions/live-migration.md
           - decisions/probes.md

@@ -114,6 +114,8 @@ def on_quickstart(page: str, **details) -> Guide:
 
 REPLICATION = on_quickstart("how-to/postgresql-replication.md", needs=("psql", "/usr/lib/postgresql"))
 
+MARIADB_ADOPTION = "Adopt an existing server"
+
 BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
 
 SHARED_DISK_DATABASE = Guide(
@@ -207,6 +209,17 @@ GUIDES = (
         setup=disks("print-disk", "dhcp-disk", "mq-disk", "cache-disk", "db-disk", "site-disk")
         + run(NODES, "ln -sf /bin/cat /usr/local/bin/book"),
         substitutions=DISK_FILES | {" -m everywhere": ""},  # This driver would query the printer, and there is none.
+    ),
+    on_quickstart("how-to/mariadb.md", without=MARIADB_ADOPTION, needs=("mariadbd", "mariadb-backup")),
+    on_quickstart(
+        "how-to/mariadb.md",
+        section=MARIADB_ADOPTION,
+        needs=("mariadbd", "mariadb-backup"),
+        setup=run("NODE1", "sh $FILES/existing-mariadb") + run("NODE1 wait", "mariadb -e 'CREATE DATABASE shop'"),
+        substitutions={
+            "--node NODE1": "--node NODE1 --data /srv/mysql --folder /srv/shop",
+            "systemctl disable --now mariadb": "mariadb-admin shutdown",
+        },
     ),
     on_quickstart(
         "how-to/distributed-transactions.md",

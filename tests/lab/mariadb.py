@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster
+from tests.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, WaitTimeout
 from tests.cluster.timing import LONG_LEASE
 from tests.waiting import wait_until
@@ -36,7 +36,7 @@ _FIRST_NUMBERS = itertools.count(1_000_000, 1_000_000)
 
 
 class Writer:
-    """A running ``mariadb_writer``. It has no read timeout, so it depends on the reset of its connections."""
+    """A running ``mariadb_writer``."""
 
     def __init__(self, lab, address):
         first = next(_FIRST_NUMBERS)

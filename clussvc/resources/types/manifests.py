@@ -46,6 +46,13 @@ BUILT_IN: Final = (
         reports_database=True,
     ),
     Manifest(
+        word="mariadb",
+        package=f"{__package__}.mariadb",
+        help="Adopt an existing MariaDB server as a replicated database.",
+        types=("MariaDB Primary", "MariaDB Replica"),
+        object="MariaDB",
+    ),
+    Manifest(
         word="mirror",
         package=f"{__package__}.mirror",
         help="Mirror a local disk between two nodes (DRBD).",

@@ -111,15 +111,15 @@ class Channel:
 
 
 class Listener:
-    """Accepts channels at all addresses of the node, and serves each in a thread."""
+    """Accepts channels, by default at all addresses of the node, and serves each in a thread."""
 
-    def __init__(self, port: int, secret: Callable[[], str], serve: Callable[[Channel], None]) -> None:
+    def __init__(self, port: int, secret: Callable[[], str], serve: Callable[[Channel], None], address: str = "") -> None:
         self._secret, self._serve = secret, serve
         self._connections: set[socket.socket] = set()
         self._closed = threading.Event()
-        dual = socket.has_dualstack_ipv6()
+        dual = not address and socket.has_dualstack_ipv6()
         family = socket.AF_INET6 if dual else socket.AF_INET
-        self._socket = socket.create_server(("", port), family=family, dualstack_ipv6=dual)
+        self._socket = socket.create_server((address, port), family=family, dualstack_ipv6=dual)
         threading.Thread(target=self._accept, name="mariadb listener", daemon=True).start()
 
     def close(self) -> None:

@@ -52,11 +52,6 @@ class History:
         """The newest transaction of each domain."""
         return History(tuple({gtid.domain: gtid for gtid in self.gtids}.values()))
 
-    @property
-    def length(self) -> int:
-        """The number of transactions."""
-        return sum(gtid.sequence for gtid in self.position.gtids)
-
     def contains(self, position: History) -> bool:
         """Return whether this history has all these transactions."""
         reached = {(gtid.domain, gtid.server): gtid.sequence for gtid in self.gtids}

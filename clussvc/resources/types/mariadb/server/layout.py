@@ -51,7 +51,7 @@ class Layout:
             peer_port=peer_port_of(values),
             user=str(values.get("User") or "mysql"),
             program_folder=str(values.get("ProgramFolder") or ""),
-            settings=settings if isinstance(settings, tuple) else (str(settings),),
+            settings=tuple(settings) if isinstance(settings, tuple | list) else (str(settings),),
             secret=str(values.get("Password") or "").strip(),
         )
 

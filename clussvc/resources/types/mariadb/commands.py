@@ -1,0 +1,63 @@
+"""``cluster mariadb``. The commands under ``cluster replica`` cover status, durability and rebuilds."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.plugin.commands import (
+    Screen,
+    Session,
+    UsageError,
+    api,
+    argument,
+    change,
+    find_template,
+    flag,
+    kinds,
+    option,
+    perform,
+    printable,
+)
+from clussvc.plugin.requests import OperationRow
+from clussvc.resources.types.mariadb import requests
+
+DEFAULT_DATA: Final = "/var/lib/mysql"
+
+
+@change("mariadb adopt")
+@argument("group", kinds.GROUP)
+@option("--node", kinds.NODE, "The node with the existing server.")
+@option("--address", kinds.Word("address"), "The floating IP address with its prefix length.")
+@option("--data", kinds.NodePath("directory"), f"The server's data directory; by default {DEFAULT_DATA}.")
+@option("--config", kinds.NodePath("file"), "The server's option file, if it is not the default one.")
+@option("--folder", kinds.NodePath("directory"), "The new directory on every node.")
+@option("--port", kinds.PORT, "The TCP port; by default 3306.")
+@flag("--rollback", "Stop the group, move the data back to where they came from, and delete the group.")
+def adopt(
+    session: Session,
+    group: str,
+    node: str | None,
+    address: str | None,
+    data: str | None,
+    config: str | None,
+    folder: str | None,
+    port: int | None,
+    rollback: bool,
+) -> Screen:
+    """Turn an existing server into a replicated group.
+
+    All nodes are checked first; with --dry-run, that also works while the server runs. The data are moved, not copied.
+    """
+    if rollback:
+        return perform(session, requests.roll_back_adoption(group), _summary)
+    if not node or not address:
+        raise UsageError("Give --node and --address.")
+    given = {"address": address, "folder": folder, "port": port, "new": "0"}
+    values = {name: str(value) for name, value in given.items() if value}
+    creation = [api.group.create(group), *find_template("mariadb-ha").resources_for(group, values)]
+    return perform(session, requests.adopt(group, node, data or DEFAULT_DATA, creation, config or ""), _summary)
+
+
+def _summary(row: OperationRow) -> Screen:
+    result = dict(row["result"])
+    return Screen(text=printable(result.pop("summary")), data=result)

@@ -1,0 +1,150 @@
+"""The jobs of ``cluster mariadb adopt``. The checks run before the resources exist, and are given their properties."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.plugin.jobs import ClusterError, Job, job
+from clussvc.resources.types.mariadb.server import existing, programs
+from clussvc.resources.types.mariadb.server.layout import Layout, size_of, sync_path
+
+ORIGIN: Final = "adopted-from"
+"""The file in Folder that names the former data directory."""
+MOVING: Final = "moving"
+"""The directory in Folder that holds part of the data during a move in either direction."""
+
+
+@job()
+def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Examine the existing server. Return problems, warnings, and the properties of its replica."""
+    source = Path(data)
+    if not (source / "mysql").is_dir():
+        raise ClusterError("no-data", f"{data} holds no database. Name the server's data directory with --data")
+    if config and not Path(config).is_file():
+        raise ClusterError("bad-argument", f"{config} does not exist. Name the server's option file with --config")
+    values = {**given, "User": source.owner()}
+    layout = Layout.of(values)
+    defaults = [f"--defaults-file={config}"] if config else []
+    options = existing.parse_options(job.run([layout.program("my_print_defaults"), *defaults, "--mysqld"]).output.split("\n"))
+    built_in = job.run([layout.program("mariadbd"), "--no-defaults", "--help", "--verbose"]).output
+    if "collation_server" not in options and (default := re.search(r"^character-set-server +(\w+)", built_in, re.MULTILINE)):
+        options.setdefault("character_set_server", default[1])
+    series = re.search(r"Ver (\d+\.\d+)", built_in)
+    problems = [*existing.problems(source, options, series[1] if series else ""), *_location_problems(source, layout)]
+    settings, warnings = existing.import_options(options)
+    if options.get("port", "3306") != str(layout.port):
+        warnings.append(f"The port will change from {options.get('port', 3306)} to {layout.port}. --port sets it.")
+    is_running = programs.server_on(source) is not None
+    if is_running:
+        warnings.append("The server is running. Before the adoption, run: systemctl disable --now mariadb")
+    return {
+        "problems": problems,
+        "warnings": warnings,
+        "values": {**values, "Settings": settings},
+        "running": is_running,
+        "size": size_of(source),
+        "target": str(layout.data),
+    }
+
+
+def _location_problems(source: Path, layout: Layout) -> list[str]:
+    if layout.user == "root":
+        return [f"{source} belongs to root. Give it to the server's user"]
+    if source.resolve().is_relative_to(layout.folder.resolve()):
+        return [f"{layout.folder} contains {source}. Give --folder with a new directory"]
+    if _mount_of(layout.folder) != _mount_of(source):
+        return [f"{layout.folder} is on another file system. Give --folder with a new directory in {_mount_of(source)}"]
+    return []
+
+
+def _mount_of(path: Path) -> Path:
+    real = path.resolve()
+    return next(parent for parent in (real, *real.parents) if os.path.ismount(parent))
+
+
+@job()
+def check_node(job: Job, values: Mapping[str, Any], size: int, has_port: bool) -> list[str]:
+    """Check that this node can run the database. ``has_port`` means that the server to be adopted runs here."""
+    layout = Layout.of(values)
+    problems = programs.installation_problems(layout) + ([] if has_port else programs.port_problems(layout))
+    if any(layout.data.glob("*")) or (layout.folder / MOVING).exists():
+        problems.append(f"{layout.folder} holds data. Move them away, or give --folder with a new directory")
+    free = shutil.disk_usage(_mount_of(layout.folder)).free
+    if free < size:
+        problems.append(f"the database needs {size >> 20} MiB, but {layout.folder} has {free >> 20} MiB. Free some")
+    return problems
+
+
+@job(exclusive=True)
+def move_in(job: Job, data: str) -> None:
+    """Move the data into the replica's directory."""
+    layout, source = Layout.of(job.values), Path(data)
+    if layout.has_data:
+        return
+    _require_stopped(source)
+    layout.prepare()
+    layout.write(layout.folder / ORIGIN, data)
+    layout.make_directory(layout.folder / MOVING)
+    _move_contents(source, layout.folder / MOVING, layout)
+    (layout.folder / MOVING).rename(layout.data)
+    sync_path(layout.folder)
+
+
+@job()
+def check_origin(job: Job) -> str:
+    """Return the directory from which the data were adopted on this node, or "". Fails unless it is still empty."""
+    layout = Layout.of(job.values)
+    source = _origin(layout)
+    if source is not None and (not source.is_dir() or _contents(source, layout)):
+        raise ClusterError("data-exists", f"{source} must be an empty directory. Move its contents away")
+    return str(source or "")
+
+
+@job(exclusive=True)
+def move_out(job: Job) -> None:
+    """Move the data back to their former directory, also after half of a move."""
+    layout = Layout.of(job.values)
+    source, moving = _origin(layout), layout.folder / MOVING
+    if source is None:
+        return
+    if layout.has_data:
+        _require_stopped(layout.data)
+        layout.data.rename(moving)
+    if moving.exists():
+        # Without these, the server does not try to replicate.
+        for name in ("master.info", "relay-log.info"):
+            (moving / name).unlink(missing_ok=True)
+        _move_contents(moving, source, layout)
+        moving.rmdir()
+    (layout.folder / ORIGIN).unlink()
+
+
+def _origin(layout: Layout) -> Path | None:
+    record = layout.folder / ORIGIN
+    return Path(record.read_text(encoding="utf-8")) if record.exists() else None
+
+
+def _require_stopped(data: Path) -> None:
+    if (process := programs.server_on(data)) is not None:
+        raise ClusterError("already-running", f"a server (process {process}) is running on {data}. Stop it")
+
+
+def _contents(directory: Path, layout: Layout) -> list[Path]:
+    """Return the entries of a data directory. It may be a mount point that also holds Folder."""
+    folder = layout.folder.resolve()
+    entries = (path for path in directory.iterdir() if path.name != "lost+found")
+    return sorted(path for path in entries if not folder.is_relative_to(path.resolve()))
+
+
+def _move_contents(source: Path, target: Path, layout: Layout) -> None:
+    for path in _contents(source, layout):
+        if os.path.lexists(target / path.name):
+            raise ClusterError("data-exists", f"{target / path.name} exists already. Move it away")
+        path.rename(target / path.name)
+    sync_path(target)
+    sync_path(source)

@@ -1,0 +1,18 @@
+"""One failover of replicated MariaDB on two nodes. The suite ``mariadb`` has the other faults."""
+
+import signal
+
+from tests.lab.mariadb import NEEDS_MARIADB, running_database
+
+pytestmark = NEEDS_MARIADB
+
+
+def test_a_failover_loses_no_acknowledged_commit_and_the_former_primary_rejoins(directory):
+    with running_database(directory, nodes=2) as database:
+        primary, replica = database.roles()
+        with database.writing():
+            database.signal_server(primary, signal.SIGKILL)
+            database.wait_for_result(replica, "SELECT @@read_only", "0")
+
+        assert [replica, primary] == database.roles()
+        assert [] == database.kept(primary)

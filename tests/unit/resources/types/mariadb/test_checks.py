@@ -1,0 +1,123 @@
+"""What the MariaDB package refuses: settings, versions, servers to adopt, and imports of internal modules."""
+
+import getpass
+
+import pytest
+
+from clussvc.plugin.jobs import Job
+from clussvc.plugin.testing import private_imports
+from clussvc.resources.types.mariadb import jobs
+from clussvc.resources.types.mariadb.replica import MariaDBReplica
+from clussvc.resources.types.mariadb.server import existing, settings
+from clussvc.resources.types.mariadb.server.layout import Layout
+from clussvc.resources.types.mariadb.server.programs import version_problem
+
+
+def test_only_the_public_interface_is_imported():
+    assert not private_imports("clussvc.resources.types.mariadb")
+
+
+@pytest.mark.parametrize(
+    ("setting", "reason"),
+    [
+        ("sync_binlog=0", "lose commits"),
+        ("Loose-Sync-Bin=0", "lose commits"),
+        ("rpl_semi_sync_master_timeout=10", "lose commits"),
+        ("skip-log-bin=1", "manages the replication"),
+        ("skip_grant_tables=1", "could not replicate"),
+        ("skip-innodb-doublewrite=1", "a crash"),
+        ("default_storage_engine=MyISAM", "a crash"),
+        ("replicate_do_db=a", "would differ"),
+        ("wsrep_on=ON", "Galera"),
+        ("gtid_ignore_duplicates=ON", "multi-source"),
+        ("max_connections", "NAME=VALUE"),
+        ("a=1\nsync_binlog=0", "one line"),
+        ("x; DROP USER root=1", "NAME=VALUE"),
+    ],
+)
+def test_settings_that_break_a_guarantee_are_refused(setting, reason):
+    (problem,) = MariaDBReplica.check({"Folder": "/srv/db", "Settings": (setting,)})
+
+    assert reason in problem
+
+
+def test_ordinary_settings_are_accepted_and_stay_text():
+    chosen = (
+        "log_bin_trust_function_creators=1",
+        "default-storage-engine=InnoDB",
+        "skip_name_resolve=OFF",
+        "innodb_flush_method=O_DIRECT",
+        'init_connect=SET @a = "#\\"',
+    )
+
+    assert [] == settings.problems(chosen)
+    assert 'init_connect = "SET @a = \\"#\\\\\\""\n' in settings.option_file(Layout.of({"Settings": chosen}))
+
+
+@pytest.mark.parametrize(
+    ("version", "problem"),
+    [
+        ("10.11.9-MariaDB", ""),
+        ("11.8.3-MariaDB-0+deb13u1", ""),
+        ("10.11.8-MariaDB", "too old"),
+        ("10.6.22-MariaDB", "too old"),
+        ("11.4.2-MariaDB", "too old"),
+        ("8.0.36-28 for Linux (Percona Server)", "not MariaDB"),
+    ],
+)
+def test_unsuitable_versions_are_refused(version, problem):
+    assert problem in version_problem(version)
+    assert bool(problem) == bool(version_problem(version))
+
+
+@pytest.fixture
+def data(tmp_path):
+    (tmp_path / "old/mysql").mkdir(parents=True)
+    (tmp_path / "old/aria_log_control").touch()
+    return tmp_path / "old"
+
+
+@pytest.mark.parametrize(
+    ("file", "reason"),
+    [
+        ("mysql.ibd", "MySQL or Percona"),
+        ("grastate.dat", "Galera"),
+        ("master.info", "multi-primary"),
+        ("master-east.info", "multi-source"),
+        ("mysql_upgrade_info", "from MariaDB 10.5"),
+        ("mysql/far.isl", "outside"),
+    ],
+)
+def test_unsupported_servers_are_not_adopted(data, file, reason):
+    assert [] == list(existing.problems(data, {}, "10.11"))
+    (data / file).write_text("10.5.29-MariaDB")
+
+    (problem,) = existing.problems(data, {}, "10.11")
+    assert reason in problem
+
+
+def test_options_become_settings():
+    lines = "--socket=/run/s --plugin_load_add=a --plugin-load-add=b --slow-query-log --sync_binlog=0 --x_password=hush"
+
+    kept, warnings = existing.import_options(existing.parse_options(lines.split()))
+
+    assert ["skip_name_resolve=OFF", "plugin_load_add=a;b", "slow_query_log=ON"] == kept
+    assert ["sync_binlog", "x_password"] == [warning.split()[2] for warning in warnings]
+
+
+@pytest.mark.parametrize("folder", ["new", "old/cluster"])
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_adopted_data_can_return(data, folder, is_interrupted):
+    folder = data.parent / folder
+    job = Job(values={"Folder": str(folder), "User": getpass.getuser()}, progress=print)
+
+    jobs.move_in(job, str(data))
+    assert (folder / "data/mysql").is_dir()
+    assert str(data) == jobs.check_origin(job)
+    if is_interrupted:
+        (folder / "data").rename(folder / jobs.MOVING)
+        (folder / jobs.MOVING / "mysql").rename(data / "mysql")
+    for _ in range(2):
+        jobs.move_out(job)
+
+    assert {"aria_log_control", "mysql"} == {path.name for path in data.iterdir()} - {"cluster"}
