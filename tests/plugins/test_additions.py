@@ -265,3 +265,13 @@ def test_the_jobs_of_release_0_3_0_reach_their_packages(tmp_path, topic, module,
 
     assert json.loads((tmp_path / "state.json").read_text())["code"] == code
     assert answer_job(access, tmp_path, question)["state"]["code"] == code
+
+
+def test_only_a_check_can_name_a_type_in_place_of_a_resource(cluster):
+    admin = acting_as(cluster, Role.ADMINISTRATOR)
+
+    with pytest.raises(Failed, match="Path"):  # The job has run, without the properties of a resource.
+        run_job(admin, "Journal", "inspect", node="NODE1")
+    with pytest.raises(Failed) as refused:
+        run_job(admin, "Journal", "trim", node="NODE1", keep=0)
+    assert "resource-not-found" == refused.value.code

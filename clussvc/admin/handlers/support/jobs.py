@@ -9,11 +9,14 @@ from clussvc.admin.handlers.package import ask_job, json_object
 from clussvc.api.requests import Plain
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import mount_point_of
+from clussvc.model.config import Resource
+from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.operations.jobs import only_reads
 from clussvc.packages.discovery import manifest_of, manifests
+from clussvc.resources.known_types import find_type
 
 JOBS_LEVEL: Final = 3
 ANY_TYPE: Final = "replica"
@@ -26,7 +29,7 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
     given = json_object(arguments)
     if not only_reads(name):
         handler.catch_up()
-    config, resource, node = handler.config, handler.resource(resource_name), handler.node(node_name)
+    config, resource, node = handler.config, _resource_of(handler, resource_name, name), handler.node(node_name)
     word, _, function = name.rpartition(":")
     own = (manifest for manifest in manifests(fresh=True) if manifest.has_type(resource.type))
     manifest = manifest_of(word) if word == ANY_TYPE else None if word else next(own, None)
@@ -50,3 +53,12 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
             "resource-job", Message(template, name=name[:100], resource=resource.name, node=node.name), handler.author
         )
     return state
+
+
+def _resource_of(handler: Handler, name: str, job: str) -> Resource:
+    """Return the named resource. A job that only reads may name a type instead, and gets its defaults."""
+    config = handler.config
+    info = find_type(config, name) if only_reads(job) and config.resource_named(name) is None else None
+    if info is None:
+        return handler.resource(name)
+    return Resource(id=ResourceId(""), name=info.name, type=info.name, group=GroupId(""))
