@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, WaitTimeout
 from tests.cluster.timing import LONG_LEASE
+from tests.lab.cluster import Cluster
 from tests.waiting import wait_until
 
 ADDRESS = f"{NETWORK}.201"
@@ -41,7 +41,9 @@ class Writer:
     def __init__(self, lab, address):
         first = next(_FIRST_NUMBERS)
         self._path = lab[1].directory.parent / f"writer-{first}"
-        words = lab.enter_client(sys.executable, str(Path(__file__).with_name("mariadb_writer.py")), address, str(first))
+        words = lab.enter_client(
+            sys.executable, str(Path(__file__).with_name("mariadb_writer.py")), address, str(first)
+        )
         with self._path.open("w") as output:
             self._process = subprocess.Popen(words, stdout=output, start_new_session=True, env=_SAFE_PATH)
 

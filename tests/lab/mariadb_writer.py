@@ -21,7 +21,13 @@ def write(address, numbers):
         with (
             contextlib.suppress(pymysql.MySQLError, OSError),
             pymysql.connect(
-                host=address, user="shop", password="shop", autocommit=True, connect_timeout=0.1, read_timeout=10, ssl_disabled=True
+                host=address,
+                user="shop",
+                password="shop",
+                autocommit=True,
+                connect_timeout=0.1,
+                read_timeout=10,
+                ssl_disabled=True,
             ) as connection,
         ):
             for number in numbers:

@@ -41,7 +41,9 @@ def test_a_switchover_rolls_back_long_transactions(database):
     client = "mariadb", "--no-defaults", "-S", f"{FOLDER}/run/mariadb.sock", "-e"
     statements = "BEGIN; INSERT INTO shop.numbers VALUES (1); INSERT INTO shop.numbers SELECT 2 + SLEEP(600)"
     with database.writing(), subprocess.Popen(primary.enter(*client, statements)) as session:
-        database.wait_for_result(primary, "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User sleep'", "1")
+        database.wait_for_result(
+            primary, "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User sleep'", "1"
+        )
         database.move(acknowledger)
         assert session.wait(10)
     assert "" == database.sql(acknowledger, "SELECT n FROM shop.numbers WHERE n < 10")

@@ -25,7 +25,11 @@ def test_a_healthy_database_is_reported_as_such(database):
 
 @pytest.mark.parametrize(
     ("variable", "wrong", "right"),
-    [("rpl_semi_sync_master_enabled", 0, "1"), ("rpl_semi_sync_master_timeout", 1, "4000000000000"), ("sync_binlog", 0, "1")],
+    [
+        ("rpl_semi_sync_master_enabled", 0, "1"),
+        ("rpl_semi_sync_master_timeout", 1, "4000000000000"),
+        ("sync_binlog", 0, "1"),
+    ],
 )
 def test_the_primary_is_set_back(database, variable, wrong, right):
     primary, *_ = database.settle()

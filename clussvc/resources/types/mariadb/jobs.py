@@ -30,9 +30,13 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
     values = {**given, "User": source.owner()}
     layout = Layout.of(values)
     defaults = [f"--defaults-file={config}"] if config else []
-    options = existing.parse_options(job.run([layout.program("my_print_defaults"), *defaults, "--mysqld"]).output.split("\n"))
+    options = existing.parse_options(
+        job.run([layout.program("my_print_defaults"), *defaults, "--mysqld"]).output.split("\n")
+    )
     built_in = job.run([layout.program("mariadbd"), "--no-defaults", "--help", "--verbose"]).output
-    if "collation_server" not in options and (default := re.search(r"^character-set-server +(\w+)", built_in, re.MULTILINE)):
+    if "collation_server" not in options and (
+        default := re.search(r"^character-set-server +(\w+)", built_in, re.MULTILINE)
+    ):
         options.setdefault("character_set_server", default[1])
     series = re.search(r"Ver (\d+\.\d+)", built_in)
     problems = [*existing.problems(source, options, series[1] if series else ""), *_location_problems(source, layout)]

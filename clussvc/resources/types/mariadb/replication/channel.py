@@ -113,7 +113,9 @@ class Channel:
 class Listener:
     """Accepts channels, by default at all addresses of the node, and serves each in a thread."""
 
-    def __init__(self, port: int, secret: Callable[[], str], serve: Callable[[Channel], None], address: str = "") -> None:
+    def __init__(
+        self, port: int, secret: Callable[[], str], serve: Callable[[Channel], None], address: str = ""
+    ) -> None:
         self._secret, self._serve = secret, serve
         self._connections: set[socket.socket] = set()
         self._closed = threading.Event()
