@@ -59,6 +59,7 @@ class Follower:
         self._acknowledges = False
         self._checked: tuple[Primary, History] | None = None
         """The primary whose history contained this server's, and what this server had written itself by then."""
+        self._is_awaited = True
         self._problem = ""
         self._events: list[str] | None = None
         self._applied_events: tuple[list[str] | None, History] = None, History()
@@ -176,6 +177,8 @@ class Follower:
         expected = {**settings.GUARDED, "read_only": 1, "tx_read_only": 1, "event_scheduler": 0}
         if changed := settings.restore_variables(self._server.control, expected):
             self._resource.report_event(f"{', '.join(changed)} is not allowed on a replica, and was set back")
+        # It syncs after every event, which is too slow to catch up with a primary that does not wait.
+        settings.restore_variables(self._server.control, {"sync_relay_log": int(self._is_awaited)})
 
     def _copy_events(self) -> None:
         """Enable the primary's events, again after every replicated write, which may have created one."""
@@ -198,6 +201,10 @@ class Follower:
             self._channel = channel
             channel.send({"request": "report", "node": self._resource.node_name})
             while self.leader == leader:
-                self._events = channel.receive().get("events")
+                message = channel.receive()
+                self._events = message.get("events")
+                if self._is_awaited != message.get("awaited"):
+                    self._is_awaited = bool(message.get("awaited"))
+                    self._wake.set()
                 progress = self.upstream.progress() if self._may_act and not self._problem else None
                 channel.send(progress.encode() if progress else {})

@@ -19,6 +19,8 @@ from clussvc.resources.types.mariadb.server.process import Server
 ANSWER_WAIT_S: Final = 0.02
 """How long a poll waits for the replicas' answers. A later answer counts at the next poll."""
 ANSWER_LIFETIME_S: Final = 2.0
+NEAR_BYTES: Final = 64 << 10
+"""A replica fetches its relay log again when it begins to acknowledge. Commits wait for it once it is this close."""
 STRANGER_CHECK_S: Final = 2.0
 _STATUS: Final = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master%'"
 _DUMPS: Final = "SELECT user FROM information_schema.processlist WHERE command IN ('Binlog Dump', 'Killed')"
@@ -47,6 +49,7 @@ class ReplicationSource:
         self._changed = threading.Condition()
         self._is_over = False
         self._counters: dict[str, int] = {}
+        self._acknowledging: set[str] = set()
         self._released = 0
         self._stranger_check_s = 0.0
 
@@ -61,7 +64,7 @@ class ReplicationSource:
         link = self._links[node] = _Link()
         try:
             while not self._is_over and self._links.get(node) is link:
-                channel.send({"events": self.events})
+                channel.send({"events": self.events, "awaited": self.rule.count > 0 and node in self.rule.replicas})
                 message = channel.receive()
                 with self._changed:
                     link.progress = Progress.decode(message) if message else None
@@ -98,8 +101,15 @@ class ReplicationSource:
         for node, progress in reports.items():
             confirmed = written if progress.received.contains(position) else self._meter.count(progress.received_at)
             replayed = confirmed if progress.applied_at is None else self._meter.count(progress.applied_at)
+            if not progress.acknowledges:
+                self._acknowledging.discard(node)
+            elif self.rule.count or written - confirmed <= NEAR_BYTES:
+                self._acknowledging.add(node)
             connection = ReplicaConnection(
-                name=node, confirmed=confirmed, replayed=min(replayed, confirmed), acknowledges=progress.acknowledges
+                name=node,
+                confirmed=confirmed,
+                replayed=min(replayed, confirmed),
+                acknowledges=node in self._acknowledging,
             )
             replicas.append(connection)
         received = [reports[node].received for node in self.rule.replicas & reports.keys()]

@@ -12,7 +12,6 @@ from clussvc.resources.types.mariadb.server.session import Session, SqlError
 
 GUARDED: Final[Mapping[str, int | str]] = {
     "sync_binlog": 1,
-    "sync_relay_log": 1,
     "innodb_flush_log_at_trx_commit": 1,
     "gtid_strict_mode": 1,
     "binlog_format": "ROW",
@@ -29,6 +28,7 @@ FIXED: Final[Mapping[str, int | str]] = {
     "log_slave_updates": 1,
     "relay_log": "relaylog",
     "relay_log_recovery": 0,
+    "sync_relay_log": 1,
     "rpl_semi_sync_slave_kill_conn_timeout": 1,
 }
 DEFAULTS: Final[Mapping[str, str]] = {
@@ -42,7 +42,7 @@ DEFAULTS: Final[Mapping[str, str]] = {
 """Settings may override these."""
 
 _REFUSED: Final[Mapping[str, str]] = {
-    " ".join(GUARDED): "a failover could lose commits with another value",
+    " ".join([*GUARDED, "sync_relay_log"]): "a failover could lose commits with another value",
     "rpl_semi_sync_master_enabled rpl_semi_sync_slave_enabled init_rpl_role server_id read_only skip_slave_start"
     " transaction_read_only tx_read_only log_bin log_bin_index log_basename log_slave_updates relay_log relay_log_index"
     " relay_log_info_file relay_log_purge relay_log_recovery master_info_file init_file init_slave gtid_domain_id"
