@@ -26,7 +26,7 @@ SETTLE_TIMEOUT_S = 60.0
 NEEDS_MARIADB = pytest.mark.skipif(
     not (shutil.which("mariadbd") and shutil.which("mariadb-backup")), reason="needs MariaDB with mariadb-backup"
 )
-SMALL = "innodb_log_file_size=8M", "innodb_buffer_pool_size=32M"
+SMALL = "innodb_log_file_size=16M", "innodb_buffer_pool_size=32M"
 SCHEMA = """
 CREATE DATABASE shop; CREATE TABLE shop.numbers (n BIGINT PRIMARY KEY);
 CREATE USER shop IDENTIFIED BY 'shop'; GRANT ALL ON *.* TO shop
@@ -126,7 +126,7 @@ class Database:
             return text in outputs[0]
 
         try:
-            wait_until(has_text, f"{' '.join(words)} prints {text!r}")
+            wait_until(has_text, f"{' '.join(words)} prints {text!r}", limit_s=40)
         except WaitTimeout as error:
             raise WaitTimeout(f"{error}\n{outputs[0]}") from None
 

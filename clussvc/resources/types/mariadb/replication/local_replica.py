@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
+from dataclasses import replace
 from enum import Enum, auto
 from typing import Final
 
@@ -18,7 +19,7 @@ from clussvc.resources.types.mariadb.server import demotion, settings
 from clussvc.resources.types.mariadb.server.layout import Layout, sync_path
 from clussvc.resources.types.mariadb.server.process import NO_LIMIT_MS, Server
 
-ELECTION_WAIT_S: Final = 10.0
+ELECTION_WAIT_S: Final = 3.0
 """How long a crashed primary waits for a successor before it recovers as if it were to be the primary again."""
 READERS_WAIT_S: Final = 1.0
 """How long a promotion lets the locks of readers delay the relay log."""
@@ -84,7 +85,14 @@ class LocalReplica:
         address = self._resource.primary_address
         return address if any(address == known for _, known in self._resource.peer_addresses) else ""
 
+    def _take_changes(self) -> None:
+        """Use properties that were changed while the replica waited for data. They are not reloaded during a start."""
+        latest = Layout.of({name: self._resource.properties.latest(name) or "" for name in ("Password", "Settings")})
+        if latest.secret and not settings.problems(latest.settings):
+            self.layout = replace(self.layout, secret=latest.secret, settings=latest.settings)
+
     def _get_data(self) -> bool:
+        self._take_changes()
         layout = self.layout
         if layout.has_data:
             return True

@@ -72,8 +72,8 @@ _UNSAFE_VALUES: Final[Mapping[str, str]] = {
 _NAME: Final = re.compile(r"[a-z][a-z0-9_.]*")
 _MODIFIERS: Final = re.compile(r"^((loose|maximum|autoset|enable|disable|skip)_)+")
 _SIZE: Final = re.compile(r"(\d+)([kmgt]?)", re.IGNORECASE)
-_UNKNOWN_VARIABLE: Final = 1193
-_READ_ONLY_VARIABLE: Final = 1238
+_NEEDS_RESTART: Final = (1193, 1198, 1210, 1229, 1238, 1290)
+"""Errors of SET GLOBAL for a valid option: it is no variable, is read-only, or cannot take this value while running."""
 
 
 def parse(settings: Iterable[str]) -> dict[str, str]:
@@ -177,7 +177,7 @@ def apply_changes(session: Session, old: Mapping[str, str], new: Mapping[str, st
             else:
                 session.query(f"SET GLOBAL {variable} = DEFAULT")
         except SqlError as error:
-            if error.number not in (_UNKNOWN_VARIABLE, _READ_ONLY_VARIABLE) and not variable.startswith("slave_"):
+            if error.number not in _NEEDS_RESTART:
                 raise ClusterError("bad-property", f"Settings: {name} cannot be set. {error.message}") from error
             static.append(name)
     return static
