@@ -359,7 +359,8 @@ def _cause(situation: Snapshot, service: Replication, replica: Replica) -> str:
         return broken or not_a_candidate(config, service.primary, replica.node.id) or ""
     if problem := _stopped_by(situation, service):
         return problem.cause
-    return f"the replica on {node} {replica.status or NOT_STREAMING}"
+    broken = broken_replication(config, service.primary, replica.node.id)
+    return broken or f"the replica on {node} {replica.status or NOT_STREAMING}"
 
 
 def _next_step(situation: Snapshot, service: Replication, replica: Replica) -> str:
@@ -380,6 +381,9 @@ def _next_step(situation: Snapshot, service: Replication, replica: Replica) -> s
         return advice(f"See what the replica on {node} is waiting for:", "explain", name=service.group.name)
     if problem := _stopped_by(situation, service):
         return problem.next_step
+    if replica.in_sync is False and broken_replication(config, service.primary, replica.node.id):
+        intro = f"Remove that cause. If the data on {node} are at fault, copy them anew:"
+        return advice(intro, "replica rebuild", group=config.groups[service.primary.group].name, node=node)
     return advice(
         f"If it does not catch up, check {_channel(config, service, node)}, and the server and the disk of {node}, or"
         " restart the replica:",
