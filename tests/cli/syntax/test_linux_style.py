@@ -355,6 +355,7 @@ OF_REPLICATED_SERVICES = (
     *(f"postgresql {line}" for line in OF_DATABASES),
     *(f"replica {verb} WEB" for verb in ("status", "durability", "kept")),
     *("replica configure-node WEB NODE1 --never-promoted", "replica rebuild WEB NODE1", "replica discard WEB label"),
+    "mariadb adopt WEB --rollback",
 )
 
 
