@@ -114,6 +114,8 @@ def on_quickstart(page: str, **details) -> Guide:
 
 REPLICATION = on_quickstart("how-to/postgresql-replication.md", needs=("psql", "/usr/lib/postgresql"))
 
+MARIADB = {"page": "how-to/mariadb.md", "needs": ("mariadbd", "mariadb-backup")}
+MARIADB_LAB = run("host", "script/lab up --cluster vm") + run("NODE1", f"cluster /prop TimingProfile={LONG_LEASE}")
 MARIADB_ADOPTION = "Adopt an existing server"
 
 BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
@@ -210,17 +212,6 @@ GUIDES = (
         + run(NODES, "ln -sf /bin/cat /usr/local/bin/book"),
         substitutions=DISK_FILES | {" -m everywhere": ""},  # This driver would query the printer, and there is none.
     ),
-    on_quickstart("how-to/mariadb.md", without=MARIADB_ADOPTION, needs=("mariadbd", "mariadb-backup")),
-    on_quickstart(
-        "how-to/mariadb.md",
-        section=MARIADB_ADOPTION,
-        needs=("mariadbd", "mariadb-backup"),
-        setup=run("NODE1", "sh $FILES/existing-mariadb") + run("NODE1 wait", "mariadb -e 'CREATE DATABASE shop'"),
-        substitutions={
-            "--node NODE1": "--node NODE1 --data /srv/mysql --folder /srv/shop",
-            "systemctl disable --now mariadb": "mariadb-admin shutdown",
-        },
-    ),
     on_quickstart(
         "how-to/distributed-transactions.md",
         needs=(*DISK_NEEDS, "psql", "/usr/lib/postgresql"),
@@ -270,6 +261,19 @@ GUIDES = (
     on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network Public /rename:"Cluster Network 1"')),
     BACKUP,
     Guide(page="operations/uninstall.md", after=BACKUP, destructive=True),
+    Guide(**MARIADB, without=MARIADB_ADOPTION, setup=MARIADB_LAB),
+    Guide(
+        **MARIADB,
+        section=MARIADB_ADOPTION,
+        setup=MARIADB_LAB
+        + run("NODE1", "sh $FILES/existing-mariadb")
+        + run("NODE1 wait", "mariadb -e 'CREATE DATABASE shop'"),
+        substitutions={
+            "--node NODE1": "--node NODE1 --data /var/lib/existing",
+            "systemctl disable --now mariadb": "mariadb-admin shutdown",
+        },
+        cleanup=run("NODE1", "test -d /var/lib/existing/shop"),
+    ),
     SHARED_DISK_DATABASE,
     Guide(page="operations/quorum-disk-replacement.md", after=SHARED_DISK_DATABASE),
 )

@@ -31,7 +31,7 @@ DEFAULT_DATA: Final = "/var/lib/mysql"
 @option("--data", kinds.NodePath("directory"), f"The server's data directory; by default {DEFAULT_DATA}.")
 @option("--config", kinds.NodePath("file"), "The server's option file, if it is not the default one.")
 @option("--folder", kinds.NodePath("directory"), "The new directory on every node.")
-@option("--port", kinds.PORT, "The TCP port; by default 3306.")
+@option("--port", kinds.Number("port", 1024, 65_535), "The TCP port; by default 3306.")
 @flag("--rollback", "Stop the group, move the data back to where they came from, and delete the group.")
 def adopt(
     session: Session,
