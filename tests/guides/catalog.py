@@ -115,7 +115,7 @@ def on_quickstart(page: str, **details) -> Guide:
 REPLICATION = on_quickstart("how-to/postgresql-replication.md", needs=("psql", "/usr/lib/postgresql"))
 
 MARIADB = {"page": "how-to/mariadb.md", "needs": ("mariadbd", "mariadb-backup")}
-MARIADB_LAB = run("host", "script/lab up --cluster vm") + run("NODE1", f"cluster /prop TimingProfile={LONG_LEASE}")
+MARIADB_LAB = run("host", "script/lab up --cluster vm")
 MARIADB_ADOPTION = "Adopt an existing server"
 
 BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
