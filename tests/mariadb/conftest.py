@@ -3,7 +3,7 @@
 import pytest
 
 from tests.cluster.conftest import directory  # noqa: F401
-from tests.lab.mariadb import running_database
+from tests.mariadb.support import running_database
 
 
 @pytest.fixture(scope="module")

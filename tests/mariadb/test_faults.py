@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from tests.lab.mariadb import FOLDER, MOUNT_POINT, NEEDS_MARIADB
+from tests.mariadb.support import FOLDER, MOUNT_POINT, NEEDS_MARIADB
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB
@@ -112,6 +112,7 @@ def test_a_restarted_acknowledger_still_has_its_unapplied_relay_log(database):
             node.crash()
         for node in (acknowledger, spare):
             database.boot(node)
+        wait_until(lambda: database.cluster.node_states(spare).get(primary.name) == "Down", "the primary is down")
         database.wait_for_text("was restarted", "status")
         database.command("resource", "promote", "DB Primary", acknowledger.name, "--force")
         writer.wait_for_commits()

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from cluster_cli.lab.lab import NETWORK, PREFIX
-from tests.lab.mariadb import FOLDER, MOUNT_POINT, NEEDS_MARIADB, SMALL, Database
+from tests.mariadb.support import FOLDER, MOUNT_POINT, NEEDS_MARIADB, SMALL, Database
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB

@@ -23,7 +23,7 @@ from clussvc.plugin.operations import (
     waits,
 )
 from clussvc.resources.types.mariadb import requests
-from clussvc.resources.types.mariadb.server.layout import PRIMARY_TYPE, REPLICA_TYPE
+from clussvc.resources.types.mariadb.values import PRIMARY_TYPE, REPLICA_TYPE
 
 BAD_ARGUMENT: Final = 87
 

@@ -8,8 +8,9 @@ from typing import ClassVar
 
 from clussvc.plugin.replication import Leadership, Promotion
 from clussvc.plugin.types import Change, ClusterError, PropertyInfo, ResourceTypeInfo, Verdict
-from clussvc.resources.types.mariadb.server.layout import PRIMARY_TYPE, REPLICA_TYPE, Layout
+from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.process import create_database
+from clussvc.resources.types.mariadb.values import PRIMARY_TYPE, REPLICA_TYPE
 
 
 class MariaDBPrimary(Leadership):

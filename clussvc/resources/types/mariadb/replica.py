@@ -37,8 +37,9 @@ from clussvc.resources.types.mariadb.replication.local_replica import LocalRepli
 from clussvc.resources.types.mariadb.server import events, programs, settings
 from clussvc.resources.types.mariadb.server.gtid import History
 from clussvc.resources.types.mariadb.server.health import STALL_TIMEOUT_S, WriteProbe, nontransactional_tables
-from clussvc.resources.types.mariadb.server.layout import DEFAULT_PORT, REPLICA_TYPE, Layout, peer_port_of
+from clussvc.resources.types.mariadb.server.layout import DEFAULT_PORT, Layout, peer_port_of
 from clussvc.resources.types.mariadb.server.session import SERVER_FULL, SqlError
+from clussvc.resources.types.mariadb.values import REPLICA_TYPE
 
 SOCKET_PATH_BYTES_MAX: Final = 107
 TABLE_CHECK_INTERVAL_S: Final = 30.0

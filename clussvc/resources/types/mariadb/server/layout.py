@@ -14,8 +14,6 @@ from typing import Final
 
 from clussvc.plugin.types import PropertyValue
 
-REPLICA_TYPE: Final = "MariaDB Replica"
-PRIMARY_TYPE: Final = "MariaDB Primary"
 DEFAULT_PORT: Final = 3306
 PEER_PORT_OFFSET: Final = 10_000
 FREE_BYTES_MIN: Final = 16 << 20

@@ -1,6 +1,7 @@
 """What the MariaDB package refuses: settings, versions, servers to adopt, and imports of internal modules."""
 
 import getpass
+import socket
 
 import pytest
 
@@ -10,7 +11,7 @@ from clussvc.resources.types.mariadb import jobs
 from clussvc.resources.types.mariadb.replica import MariaDBReplica
 from clussvc.resources.types.mariadb.server import existing, settings
 from clussvc.resources.types.mariadb.server.layout import Layout
-from clussvc.resources.types.mariadb.server.programs import version_problem
+from clussvc.resources.types.mariadb.server.programs import port_problems, version_problem
 
 
 def test_only_the_public_interface_is_imported():
@@ -121,3 +122,10 @@ def test_adopted_data_can_return(data, folder, is_interrupted):
         jobs.move_out(job)
 
     assert {"aria_log_control", "mysql"} == {path.name for path in data.iterdir()} - {"cluster"}
+
+
+def test_a_taken_port_points_to_the_distributions_server():
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        (problem,) = port_problems(Layout.of({"Port": other.getsockname()[1]}), with_peer_port=False)
+
+    assert "systemctl disable --now mariadb" in problem

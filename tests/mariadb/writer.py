@@ -1,6 +1,6 @@
 """A MariaDB client that inserts numbered rows in several sessions, and prints each acknowledged one with the time.
 
-Usage: python -m tests.lab.mariadb_writer ADDRESS FIRST_NUMBER
+Usage: python -m tests.mariadb.writer ADDRESS FIRST_NUMBER
 """
 
 import contextlib

@@ -1,8 +1,8 @@
-"""One failover of replicated MariaDB on two nodes. The suite ``mariadb`` has the other faults."""
+"""One failover of replicated MariaDB on two nodes. It is in the system tier, unlike the other tests here."""
 
 import signal
 
-from tests.lab.mariadb import NEEDS_MARIADB, running_database
+from tests.mariadb.support import NEEDS_MARIADB, running_database
 
 pytestmark = NEEDS_MARIADB
 

@@ -36,14 +36,12 @@ _FIRST_NUMBERS = itertools.count(1_000_000, 1_000_000)
 
 
 class Writer:
-    """A running ``mariadb_writer``."""
+    """A running ``writer``."""
 
     def __init__(self, lab, address):
         first = next(_FIRST_NUMBERS)
         self._path = lab[1].directory.parent / f"writer-{first}"
-        words = lab.enter_client(
-            sys.executable, str(Path(__file__).with_name("mariadb_writer.py")), address, str(first)
-        )
+        words = lab.enter_client(sys.executable, str(Path(__file__).with_name("writer.py")), address, str(first))
         with self._path.open("w") as output:
             self._process = subprocess.Popen(words, stdout=output, start_new_session=True, env=_SAFE_PATH)
 
