@@ -83,7 +83,7 @@ def test_the_list_of_unlinted_javascript_files_only_shrinks():
 
 
 def test_functions_are_shorter_than_60_lines():
-    """The three exceptions are lists of tables, parameters and columns."""
+    """The two exceptions are lists of parameters and columns."""
     long = {
         node.name
         for package in SOURCE
@@ -92,7 +92,7 @@ def test_functions_are_shorter_than_60_lines():
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.end_lineno - node.lineno >= 60
     }
 
-    assert long == {"upgrade", "read_parameters", "parse_rule"}
+    assert long == {"read_parameters", "parse_rule"}
 
 
 def test_no_directory_has_too_many_modules():

@@ -59,7 +59,8 @@ class Section:
     """The class of its objects."""
     key: str
     """The column that holds the key of the mapping."""
-    objects: Callable[[Config], Mapping[Any, Any]]
+    attribute: str
+    """The field of the configuration that holds the mapping."""
     row: Callable[[Any], Row]
     """Returns all columns except the key, the position and the lists."""
     from_row: Callable[[Any, Row, Lists], Any]
@@ -79,20 +80,14 @@ def _plain_fields(table: Table, cls: type[Any]) -> tuple[str, ...]:
     return tuple(field.name for field in fields(cls) if field.name in table.c and field.name != "id")
 
 
-_NODE: Final = _plain_fields(tables.nodes, Node)
 _GROUP: Final = _plain_fields(tables.groups, Group)
 _RESOURCE: Final = _plain_fields(tables.resources, Resource)
-_TOKEN: Final = _plain_fields(tables.tokens, JoinToken)
-_FENCE: Final = _plain_fields(tables.fence_devices, FenceDevice)
-_CHECKPOINT: Final = _plain_fields(tables.checkpoints, Checkpoint)
 _NETWORK: Final = tuple(name for name in _plain_fields(tables.networks, Network) if name != "position")
 _REPORT: Final = _plain_fields(tables.requests, Report)
 _CLUSTER: Final = _plain_fields(tables.cluster, Config)
 _TIMING: Final = _plain_fields(tables.cluster, Timing)
 _RECORD: Final = _plain_fields(tables.events, Record)
 _AUTHOR: Final = tuple(field.name for field in fields(Author))
-_QUORUM: Final = tuple(field.name for field in fields(Quorum))
-_WITNESS: Final = tuple(field.name for field in fields(Witness))
 
 
 def _attributes(value: Any, names: tuple[str, ...]) -> Row:
@@ -103,32 +98,24 @@ def _columns(row: Row, names: tuple[str, ...]) -> Row:
     return {name: row[name] for name in names}
 
 
+def _nested_row(prefix: str, cls: type[Any], value: object) -> Row:
+    """Return the columns ``PREFIX_FIELD`` of a nested value. They are null if the value is None."""
+    return {f"{prefix}_{field.name}": None if value is None else getattr(value, field.name) for field in fields(cls)}
+
+
+def _nested(prefix: str, cls: type[Any], row: Row) -> Any:
+    """Invert :func:`_nested_row`."""
+    values = {field.name: row[f"{prefix}_{field.name}"] for field in fields(cls)}
+    return None if all(value is None for value in values.values()) else cls(**values)
+
+
 def _group_row(group: Group) -> Row:
-    row = _attributes(group, _GROUP)
-    move, failover = group.move, group.failover
-    row["move_to"] = move.to if move else None
-    row["move_cause"] = move.cause if move else None
-    row["move_because"] = move.because if move else None
-    row["move_bring_online"] = move.bring_online if move else None
-    row["failover_resource"] = failover.resource if failover else None
-    row["failover_because"] = failover.because if failover else None
-    row["failover_at_ms"] = failover.at_ms if failover else None
-    return row
+    move, failover = _nested_row("move", Move, group.move), _nested_row("failover", FailoverRequest, group.failover)
+    return {**_attributes(group, _GROUP), **move, **failover}
 
 
 def _group(key: Any, row: Row, lists: Lists) -> Group:
-    move = failover = None
-    if row["move_cause"] is not None:
-        move = Move(
-            to=row["move_to"],
-            cause=row["move_cause"],
-            because=row["move_because"],
-            bring_online=row["move_bring_online"],
-        )
-    if row["failover_resource"] is not None:
-        failover = FailoverRequest(
-            resource=row["failover_resource"], because=row["failover_because"], at_ms=row["failover_at_ms"]
-        )
+    move, failover = _nested("move", Move, row), _nested("failover", FailoverRequest, row)
     preferred = lists["preferred_owners"]
     return Group(id=key, preferred_owners=preferred, move=move, failover=failover, **_columns(row, _GROUP))
 
@@ -154,20 +141,26 @@ def _request(_key: Any, row: Row, _lists: Lists) -> Report | None:
     return None if row["code"] is None else Report(**_columns(row, _REPORT))
 
 
-SECTIONS: Final = (
-    Section(
-        table=tables.nodes,
-        kind=Node,
+def _flat_section(table: Table, cls: type[Any]) -> Section:
+    """Return the section of objects whose columns all have the names of their fields."""
+    names = _plain_fields(table, cls)
+    return Section(
+        table=table,
+        kind=cls,
         key="id",
-        objects=lambda config: config.nodes,
-        row=lambda node: _attributes(node, _NODE),
-        from_row=lambda key, row, _: Node(id=key, **_columns(row, _NODE)),
-    ),
+        attribute=table.name,
+        row=lambda value: _attributes(value, names),
+        from_row=lambda key, row, _: cls(id=key, **_columns(row, names)),
+    )
+
+
+SECTIONS: Final = (
+    _flat_section(tables.nodes, Node),
     Section(
         table=tables.groups,
         kind=Group,
         key="id",
-        objects=lambda config: config.groups,
+        attribute="groups",
         row=_group_row,
         from_row=_group,
         lists=(ListTable(table=tables.preferred_owners, owner="group_id", member="node_id"),),
@@ -177,7 +170,7 @@ SECTIONS: Final = (
         table=tables.resources,
         kind=Resource,
         key="id",
-        objects=lambda config: config.resources,
+        attribute="resources",
         row=_resource_row,
         from_row=_resource,
         lists=(
@@ -189,43 +182,22 @@ SECTIONS: Final = (
             "possible_owners": resource.possible_owners or (),
         },
     ),
-    Section(
-        table=tables.tokens,
-        kind=JoinToken,
-        key="id",
-        objects=lambda config: config.tokens,
-        row=lambda token: _attributes(token, _TOKEN),
-        from_row=lambda key, row, _: JoinToken(id=key, **_columns(row, _TOKEN)),
-    ),
-    Section(
-        table=tables.fence_devices,
-        kind=FenceDevice,
-        key="id",
-        objects=lambda config: config.fence_devices,
-        row=lambda device: _attributes(device, _FENCE),
-        from_row=lambda key, row, _: FenceDevice(id=key, **_columns(row, _FENCE)),
-    ),
+    _flat_section(tables.tokens, JoinToken),
+    _flat_section(tables.fence_devices, FenceDevice),
     Section(
         table=tables.networks,
         kind=Network,
         key="id",
-        objects=lambda config: config.networks,
+        attribute="networks",
         row=lambda network: {**_attributes(network, _NETWORK), "place": network.position},
         from_row=lambda key, row, _: Network(id=key, position=row["place"], **_columns(row, _NETWORK)),
     ),
-    Section(
-        table=tables.checkpoints,
-        kind=Checkpoint,
-        key="id",
-        objects=lambda config: config.checkpoints,
-        row=lambda checkpoint: _attributes(checkpoint, _CHECKPOINT),
-        from_row=lambda key, row, _: Checkpoint(id=key, **_columns(row, _CHECKPOINT)),
-    ),
+    _flat_section(tables.checkpoints, Checkpoint),
     Section(
         table=tables.requests,
         kind=Report,
         key="request_id",
-        objects=lambda config: config.recent,
+        attribute="recent",
         row=_request_row,
         from_row=_request,
     ),
@@ -252,25 +224,17 @@ def with_later(obj: Any, row: Row) -> Any:
 
 def cluster_row(config: Config) -> Row:
     """Return the row for the configuration's fields other than its mappings."""
-    quorum = {f"quorum_{name}": getattr(config.quorum, name) for name in _QUORUM}
-    witness = {f"witness_{name}": getattr(config.witness, name) for name in _WITNESS}
+    quorum, witness = _nested_row("quorum", Quorum, config.quorum), _nested_row("witness", Witness, config.witness)
     return {**_attributes(config, _CLUSTER), **_attributes(config.timing, _TIMING), **quorum, **witness}
 
 
-def make_config(row: Row, sections: Mapping[str, Mapping[Any, Any]]) -> Config:
+def make_config(row: Row, sections: Mapping[str, Any]) -> Config:
     """Build the configuration from the cluster row and the mappings, which are keyed by table name."""
     return Config(
         timing=Timing(**_columns(row, _TIMING)),
-        quorum=Quorum(**{name: row[f"quorum_{name}"] for name in _QUORUM}),
-        witness=Witness(**{name: row[f"witness_{name}"] for name in _WITNESS}),
-        nodes=sections["nodes"],
-        groups=sections["groups"],
-        resources=sections["resources"],
-        tokens=sections["tokens"],
-        fence_devices=sections["fence_devices"],
-        networks=sections["networks"],
-        checkpoints=sections["checkpoints"],
-        recent=sections["requests"],
+        quorum=_nested("quorum", Quorum, row),
+        witness=_nested("witness", Witness, row),
+        **{section.attribute: sections[section.table.name] for section in SECTIONS},
         **_columns(row, _CLUSTER),
     )
 

@@ -117,7 +117,7 @@ class SqliteConfigStore:
     """A ConfigStore in one SQLite file, which is created if it does not exist."""
 
     def __init__(self, path: Path, *, events_max: int = EVENTS_MAX) -> None:
-        """Open the file and migrate its tables.
+        """Open the file, and create the tables that it lacks.
 
         Raises ClusterError: ``database-damaged`` if the file is unreadable or not a clussvc database,
         ``database-too-new`` if a newer release wrote it, or ``database-unusable`` for a system error (permissions, a
@@ -169,8 +169,7 @@ class SqliteConfigStore:
                     return None
                 config, cached, row = self._read_config(connection)
                 head = _head_of(config, row)
-            # A migration that changes the configuration's content clears the digest. The next save writes a new one.
-            if mark["digest"] not in ("", _digest(head, cached)):
+            if mark["digest"] != _digest(head, cached):
                 raise self._damaged("the stored configuration does not match its digest")
             self._cache, self._head, self._index = cached, head, mark["log_index"]
             return self._index, config
@@ -249,29 +248,21 @@ class SqliteConfigStore:
     # --- Opening ------------------------------------------------------------------------------------------------------
 
     def _prepare(self, connection: Connection) -> None:
-        """Create or migrate the tables, or refuse the file."""
+        """Create the tables, or refuse a file that is not ours or has another schema."""
         revision = _revision(connection)
-        if revision is not None and not _is_ours(connection):
-            raise self._damaged("it belongs to another product")
-        if revision == tables.SCHEMA_REVISION:
-            return
         if revision is None:
             if not _is_empty(connection):
                 raise self._damaged("it is not a configuration database")
             _make_tables(connection)
-            return
-        # Alembic is slow to import and stays in memory, so it is loaded only when a migration is needed.
-        from clussvc.configdb.migrations import runner
-
-        if not runner.knows(revision):
+        elif not _is_ours(connection):
+            raise self._damaged("it belongs to another product")
+        elif revision != tables.SCHEMA_REVISION:
             raise ClusterError(
                 "database-too-new",
                 f"the configuration database {self._path} was written by a newer release (schema revision {revision}; "
                 f"this release supports {tables.SCHEMA_REVISION}): install that release again, or "
                 f"{_REMEDY.format(path=self._path)}",
             )
-        with connection.begin():
-            runner.upgrade(connection)
 
     def _read_marks(self, connection: Connection) -> tuple[int, int, int]:
         """Return the log index, the newest cursor and the number of events."""
@@ -443,7 +434,7 @@ def _begin(connection: Connection) -> None:
 
 
 def _make_tables(connection: Connection) -> None:
-    """Create the same schema as running all migrations would."""
+    """Create the schema. Every release reads its revision from the table ``alembic_version``."""
     with connection.begin():
         tables.metadata.create_all(connection)
         connection.exec_driver_sql("CREATE TABLE alembic_version (version_num VARCHAR(32) NOT NULL PRIMARY KEY)")
@@ -512,7 +503,7 @@ def _digest(head: _Head, cached: Mapping[str, _SectionCache]) -> str:
 def _compare(section: Section, config: Config, all_cached: Mapping[str, _SectionCache] | None) -> _Changes:
     """Compare the stored state of a section with the new configuration."""
     cached = _SectionCache() if all_cached is None else all_cached[section.table.name]
-    objects = section.objects(config)
+    objects = getattr(config, section.attribute)
     if objects is cached.objects:
         return _Changes(section=section, after=cached, gone=[], changed=[], new=[], moved=[], relisted=[], later=[])
     gone = [key for key in cached.objects if key not in objects]

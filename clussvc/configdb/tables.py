@@ -7,14 +7,13 @@ preserves the order of the configuration's mappings.
 Foreign keys point only from a list to its owner. ``apply`` maintains the other relations, and the digest in ``applied``
 verifies them. A constraint here could only reject what the cluster has already committed.
 
-Changing these tables needs a new module in ``migrations/versions`` and a new SCHEMA_REVISION; a test compares them.
-Fields added since release 0.1.0 need no schema change. They are stored in ``later_fields``, which that release ignores,
-so it can still open the database until the functional level is raised.
+Every release has the same schema, and a test pins it. Fields added since release 0.1.0 are stored in ``later_fields``,
+which that release ignores, so it can still open the database until the functional level is raised.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from enum import Enum
 from typing import Any, Final
@@ -34,13 +33,12 @@ from sqlalchemy import (
 )
 
 from clussvc.model.config import Interface
-from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Severity
 from clussvc.model.states import MoveCause, ResourceState
 
 SCHEMA_REVISION: Final = "0008"
-"""The newest migration. A database at this revision needs no migration."""
+"""The revision that every release writes. A database with another one is refused."""
 
 APPLICATION_ID: Final = 0x636C7573
 """Identifies the file as ours ('clus') in the header field that SQLite reserves for this."""
@@ -71,51 +69,33 @@ class EnumText(TypeDecorator[Enum]):
         return None if value is None else self.enum_type(value)
 
 
-class JsonList(TypeDecorator[tuple[Any, ...]]):
-    """A tuple of strings or numbers stored as a JSON list."""
+class JsonValue(TypeDecorator[Any]):
+    """A value stored as JSON. ``load`` restores the tuples and dataclasses that JSON lacks."""
 
     impl = JSON
     cache_ok = True
 
-    def process_bind_param(self, value: tuple[Any, ...] | None, dialect: Dialect) -> list[Any] | None:
-        return None if value is None else list(value)
+    def __init__(self, load: Callable[[Any], object], dump: Callable[[Any], object]) -> None:
+        super().__init__()
+        self.load, self.dump = load, dump
 
-    def process_result_value(self, value: list[Any] | None, dialect: Dialect) -> tuple[Any, ...] | None:
-        return None if value is None else tuple(value)
+    def process_bind_param(self, value: object, dialect: Dialect) -> object:
+        return None if value is None else self.dump(value)
 
-
-class PropertiesJson(TypeDecorator[Mapping[str, PropertyValue]]):
-    """Private properties stored as a JSON object of numbers, strings and lists of strings."""
-
-    impl = JSON
-    cache_ok = True
-
-    def process_bind_param(self, value: Mapping[str, PropertyValue] | None, dialect: Dialect) -> dict[str, Any] | None:
-        return None if value is None else dict(value)
-
-    def process_result_value(
-        self, value: dict[str, Any] | None, dialect: Dialect
-    ) -> Mapping[str, PropertyValue] | None:
-        if value is None:
-            return None
-        return {name: tuple(each) if isinstance(each, list) else each for name, each in value.items()}
+    def process_result_value(self, value: object, dialect: Dialect) -> object:
+        return None if value is None else self.load(value)
 
 
-class Interfaces(TypeDecorator[tuple[Interface, ...]]):
-    """A node's interface report stored as a JSON list of objects."""
+def _with_tuples(values: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: tuple(value) if isinstance(value, list) else value for name, value in values.items()}
 
-    impl = JSON
-    cache_ok = True
 
-    def process_bind_param(self, value: tuple[Interface, ...] | None, dialect: Dialect) -> list[dict[str, Any]] | None:
-        return None if value is None else [asdict(each) for each in value]
-
-    def process_result_value(
-        self, value: list[dict[str, Any]] | None, dialect: Dialect
-    ) -> tuple[Interface, ...] | None:
-        if value is None:
-            return None
-        return tuple(Interface(**{**each, "silent": tuple(each["silent"])}) for each in value)
+_LIST: Final = JsonValue(load=tuple, dump=list)
+_PROPERTIES: Final = JsonValue(load=_with_tuples, dump=dict)
+_INTERFACES: Final = JsonValue(
+    load=lambda items: tuple(Interface(**_with_tuples(item)) for item in items),
+    dump=lambda interfaces: [*map(asdict, interfaces)],
+)
 
 
 def _text(name: str, *, optional: bool = False) -> Column[Any]:
@@ -160,7 +140,7 @@ cluster = Table(
     _text("cluster"),
     _text("name"),
     _text("description"),
-    Column("private", PropertiesJson, nullable=False),
+    Column("private", _PROPERTIES, nullable=False),
     _number("utc_offset_min"),
     _text("default_group", optional=True),
     _number("next_node_id"),
@@ -172,7 +152,7 @@ cluster = Table(
     _number("raft_heartbeat_ms"),
     _number("raft_election_ms"),
     _number("drift_ppm"),
-    Column("evicted", JsonList, nullable=False),
+    Column("evicted", _LIST, nullable=False),
     _flag("fencing_required"),
     _number("quarantine_threshold"),
     _number("quarantine_period_s"),
@@ -203,7 +183,7 @@ nodes = Table(
     _numbered("id"),
     _number("position"),
     _text("name"),
-    Column("addresses", JsonList, nullable=False),
+    Column("addresses", _LIST, nullable=False),
     _number("port"),
     _number("admin_port"),
     _flag("voter"),
@@ -217,11 +197,11 @@ nodes = Table(
     _flag("stopping"),
     _text("down_because"),
     _text("description"),
-    Column("private", PropertiesJson, nullable=False),
-    Column("losses", JsonList, nullable=False),
+    Column("private", _PROPERTIES, nullable=False),
+    Column("losses", _LIST, nullable=False),
     _number("quarantined_until_ms"),
     _text("fence_failure"),
-    Column("interfaces", Interfaces, nullable=False),
+    Column("interfaces", _INTERFACES, nullable=False),
     _flag("unsettled"),
 )
 
@@ -238,8 +218,8 @@ groups = Table(
     _flag("auto_failback"),
     _number("failback_window_start_h"),
     _number("failback_window_end_h"),
-    Column("anti_affinity", JsonList, nullable=False),
-    Column("private", PropertiesJson, nullable=False),
+    Column("anti_affinity", _LIST, nullable=False),
+    Column("private", _PROPERTIES, nullable=False),
     _number("owner", optional=True),
     _number("epoch"),
     _flag("released"),
@@ -252,7 +232,7 @@ groups = Table(
     _text("failover_resource", optional=True),
     _text("failover_because", optional=True),
     _number("failover_at_ms", optional=True),
-    Column("failovers", JsonList, nullable=False),
+    Column("failovers", _LIST, nullable=False),
     _flag("halted"),
     _text("placed_because"),
     _flag("moved_by_hand"),
@@ -285,7 +265,7 @@ resources = Table(
     _number("retry_period_on_failure_ms", optional=True),
     _number("pending_timeout_ms"),
     _flag("any_owner"),
-    Column("private", PropertiesJson, nullable=False),
+    Column("private", _PROPERTIES, nullable=False),
     Column("state", EnumText(ResourceState), nullable=False),
     _text("detail"),
     _number("online_ticket"),
@@ -320,7 +300,7 @@ fence_devices = Table(
     _number("timeout_ms"),
     _flag("verify"),
     _text("description"),
-    Column("private", PropertiesJson, nullable=False),
+    Column("private", _PROPERTIES, nullable=False),
 )
 
 networks = Table(
@@ -336,7 +316,7 @@ networks = Table(
     _number("priority"),
     _text("address"),
     _number("prefix"),
-    Column("private", PropertiesJson, nullable=False),
+    Column("private", _PROPERTIES, nullable=False),
 )
 """``place`` stores ``Network.position``, the index in the nodes' address lists."""
 
@@ -403,4 +383,4 @@ event_details = Table(
 """The author, reason and changed values of the events that have them."""
 
 LATER_TABLES: Final = (later_fields, checkpoints, event_details)
-"""Created when a database is opened instead of by a migration, because older releases refuse unknown revisions."""
+"""The tables added since release 0.1.0. They are created when a database is opened, and keep its revision."""

@@ -1,4 +1,4 @@
-"""The SQLite store: crashes, damage, migrations and incremental writes."""
+"""The SQLite store: crashes, damage, its schema and incremental writes."""
 
 from __future__ import annotations
 
@@ -16,18 +16,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from alembic.autogenerate import compare_metadata
-from alembic.runtime.migration import MigrationContext
-from sqlalchemy import Engine, NullPool, Table, create_engine, event, inspect, select
+from sqlalchemy import Engine, Table, event
 
 from clussvc import codec
 from clussvc.configdb import tables
-from clussvc.configdb.migrations import runner
 from clussvc.configdb.store import DatabaseFull, SqliteConfigStore
 from clussvc.global_update.format_versions import LATER_FIELDS
 from clussvc.model.config import Config, FailoverRequest, FenceDevice, Group, JoinToken, Move, Network, Node, Resource
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import GroupId, RequestId, ResourceId
+from clussvc.model.ids import RequestId, ResourceId
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
 from clussvc.model.reports import Report
@@ -140,8 +137,8 @@ def test_later_fields_are_stored_in_their_own_table(path: Path) -> None:
     with opened(path) as store:
         assert store.load() == (3, replace(numbered(1), level=1, description="new"))
         store.save(4, numbered(1), [])
-    with engine_on(path).connect() as connection:
-        assert connection.execute(select(tables.later_fields)).all() == []
+    with closing(sqlite3.connect(path)) as plain:
+        assert plain.execute("SELECT * FROM later_fields").fetchall() == []
 
 
 def test_the_parts_of_the_quorum_have_columns() -> None:
@@ -153,91 +150,18 @@ def test_the_parts_of_a_group_have_columns() -> None:
     assert {f"failover_{each.name}" for each in fields(FailoverRequest)} <= set(tables.groups.c.keys())
 
 
-def engine_on(path: Path) -> Engine:
-    return create_engine("sqlite://", creator=lambda: sqlite3.connect(path), poolclass=NullPool)
-
-
-def test_migrations_produce_the_declared_schema(path: Path) -> None:
-    engine = engine_on(path)
-    with engine.begin() as connection:
-        runner.upgrade(connection)
-        connection.exec_driver_sql(f"PRAGMA application_id = {tables.APPLICATION_ID}")
-    with opened(path):
-        pass
-    with engine.connect() as connection:
-        context = MigrationContext.configure(connection, opts={"compare_type": True})
-        assert compare_metadata(context, tables.metadata) == []
-        found = inspect(connection)
-        assert set(found.get_table_names()) == {*tables.metadata.tables, "alembic_version"}
-        # The comparison above does not look at keys.
-        for table in tables.metadata.tables.values():
-            key = [each.name for each in table.primary_key]
-            assert found.get_pk_constraint(table.name)["constrained_columns"] == key, table.name
-            targets = {each.target_fullname for each in table.foreign_keys}
-            links = found.get_foreign_keys(table.name)
-            assert {f"{each['referred_table']}.{each['referred_columns'][0]}" for each in links} == targets
-            assert all(each["options"] == {"ondelete": "CASCADE"} for each in links)
-    engine.dispose()
-
-
-def test_the_code_names_the_newest_migration() -> None:
-    assert runner.newest() == tables.SCHEMA_REVISION
-
-
-def test_a_current_database_opens_without_the_migration_library(path: Path) -> None:
-    filled(path, 3)
-    program = (
-        "import sys, pathlib\n"
-        "from clussvc.configdb.store import SqliteConfigStore\n"
-        "store = SqliteConfigStore(pathlib.Path(sys.argv[1])); loaded = store.load(); store.close()\n"
-        "print(loaded[0], 'alembic' in sys.modules)"
-    )
-    done = subprocess.run([sys.executable, "-c", program, path], capture_output=True, text=True, timeout=60, check=True)
-    assert done.stdout.split() == ["3", "False"]
-
-
-def test_database_of_the_first_revision_is_migrated(path: Path) -> None:
-    """Fence devices and quarantine were added later. Existing data is kept."""
-    engine = engine_on(path)
-    with engine.begin() as connection:
-        runner.upgrade(connection, "0001")
-        connection.exec_driver_sql(f"PRAGMA application_id = {tables.APPLICATION_ID}")
-        for table, values in (
-            ("applied", "1, 7, 'an old digest'"),
-            ("cluster", "'c-1', 'demo', '', '{}', 0, NULL, 2, 1, 'lan', 100, 500, 300, 60, 300, 1000, '[]'"),
-            ("nodes", "1, 0, 'N1', '[\"10.0.0.1\"]', 3343, 0, 1, 1, 0, 0, 4, 0, 2, 1, 0, '', '', '{}'"),
-        ):
-            connection.exec_driver_sql(f"INSERT INTO {table} VALUES ({values})")
-    engine.dispose()
-    with opened(path) as store:
-        loaded = store.load()
-    assert loaded is not None
-    index, config = loaded
-    assert (index, config.name, config.quarantine_threshold, config.fence_devices) == (7, "demo", 0, {})
-    node = next(iter(config.nodes.values()))
-    assert (node.name, node.incarnation, node.losses, node.quarantined_until_ms) == ("N1", 4, (), 0)
-
-
-def test_an_interrupted_migration_leaves_no_trace(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    upgrade, engine = runner.upgrade, engine_on(path)
-    with engine.begin() as connection:
-        upgrade(connection, "0001")
-        connection.exec_driver_sql(f"PRAGMA application_id = {tables.APPLICATION_ID}")
-    engine.dispose()
+def test_the_schema_is_that_of_the_released_databases(path: Path) -> None:
+    """Older and newer releases open the same file. A new field belongs in ``later_fields``."""
+    filled(path, 1)
+    query = """
+        SELECT m.name, c.name, c.type, c."notnull", c.pk FROM sqlite_master m, pragma_table_info(m.name) c
+        WHERE m.type = 'table' ORDER BY 1, 2
+    """
+    later = {table.name for table in tables.LATER_TABLES}
     with closing(sqlite3.connect(path)) as plain:
-        before = list(plain.iterdump())
+        columns = [" ".join(map(str, row)) for row in plain.execute(query) if row[0] not in later]
 
-    def interrupted(connection: Any) -> None:
-        upgrade(connection)
-        raise OSError(5, "Input/output error")
-
-    monkeypatch.setattr(runner, "upgrade", interrupted)
-    with pytest.raises(ClusterError, match="Input/output error"):
-        SqliteConfigStore(path)
-    monkeypatch.undo()
-    with closing(sqlite3.connect(path)) as plain:
-        assert list(plain.iterdump()) == before
-    assert filled(path, 2) == numbered(2)
+    assert Path(__file__).with_name(f"schema-{tables.SCHEMA_REVISION}.txt").read_text().splitlines() == columns
 
 
 def test_the_file_is_readable_for_its_owner_only(path: Path) -> None:
@@ -566,21 +490,6 @@ def test_a_newer_database_is_refused(path: Path) -> None:
     error = refused(path)
     assert error.code == "database-too-new"
     assert "9999" in error.message
-
-
-def test_an_emptied_digest_is_accepted_once(path: Path) -> None:
-    """A migration clears the digest when it changes the content of a configuration."""
-    filled(path)
-    with closing(sqlite3.connect(path)) as migrated:
-        migrated.execute("UPDATE applied SET digest = ''")
-        migrated.execute("UPDATE groups SET description = 'from a migration'")
-        migrated.commit()
-    with opened(path) as store:
-        loaded = store.load()
-        assert loaded is not None
-        assert loaded[1].groups[GroupId("g0")].description == "from a migration"
-        store.save(31, loaded[1], [])
-        assert store.load() == (31, loaded[1])
 
 
 def test_a_directory_in_its_place_is_refused(path: Path) -> None:
