@@ -20,6 +20,7 @@ from clussvc.resources.hooks.calls import Answer, HookCall
 
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.admin.console_sessions import ConsoleSessions
+    from clussvc.fencing.agents import AgentMetadata
     from clussvc.global_update.updates import Update
     from clussvc.membership.timing_advice import TimingMeasured
     from clussvc.model.config import Config, FenceDevice
@@ -180,40 +181,6 @@ class QuorumDevice(Protocol):
         """Close the device. The registration and the reservation remain."""
 
 
-class AgentParameters(Protocol):
-    """The parts of a fence agent's metadata that the admin API uses."""
-
-    @property
-    def parameters(self) -> frozenset[str]: ...
-
-    @property
-    def required(self) -> frozenset[str]: ...
-
-    @property
-    def former(self) -> Mapping[str, str]: ...
-
-    @property
-    def actions(self) -> frozenset[str]: ...
-
-    @property
-    def leaves_running(self) -> bool: ...
-
-    @property
-    def needs_unfencing(self) -> bool: ...
-
-    @property
-    def timeout_s(self) -> int: ...
-
-    @property
-    def machine_parameter(self) -> str: ...
-
-    @property
-    def description(self) -> str: ...
-
-    @property
-    def help(self) -> Sequence[Any]: ...
-
-
 class ClusterAccess(Protocol):
     """The only interface between the admin API and the service. Every method may be called from any thread."""
 
@@ -352,7 +319,7 @@ class ClusterAccess(Protocol):
     def fence_agents(self) -> Sequence[str]:
         """Return the names of the fence agents that are installed on this node."""
 
-    def fence_agent(self, agent: str) -> AgentParameters:
+    def fence_agent(self, agent: str) -> AgentMetadata:
         """Return the metadata of a fence agent on this node. Raises ClusterError."""
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:

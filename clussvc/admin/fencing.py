@@ -16,10 +16,11 @@ from clussvc.model.messages import Flag, Listed, Message, Suggestion
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
-from clussvc.ports import AgentParameters, ClusterAccess
+from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import FenceDeviceRow
+    from clussvc.fencing.agents import AgentMetadata
 
 MANUAL_TIMEOUT_MS: Final = 40_000
 """Timeout per device while a client waits for the answer. The client gives up after 60 s."""
@@ -57,7 +58,7 @@ def device_of(config: Config, device: FenceDevice) -> FenceDeviceRow:
 
 
 def canonical_parameters(
-    known: AgentParameters, owner: str, agent: str, node: str, given: Mapping[str, PropertyValue | None]
+    known: AgentMetadata, owner: str, agent: str, node: str, given: Mapping[str, PropertyValue | None]
 ) -> dict[str, PropertyValue | None] | Report:
     """Return the parameters in the agent's own spelling, or a refusal of the first unknown one."""
     spelled: dict[str, PropertyValue | None] = {}
@@ -81,7 +82,7 @@ def _normalized(name: str) -> str:
     return name.casefold().replace("-", "_")
 
 
-def _unknown_reason(known: AgentParameters, agent: str, node: str, name: str, value: PropertyValue | None) -> str:
+def _unknown_reason(known: AgentMetadata, agent: str, node: str, name: str, value: PropertyValue | None) -> str:
     if not name.casefold().startswith("pcmk_"):
         listed = ", ".join(sorted(known.parameters - set(known.former) - set(RESERVED)))
         return f"{agent} has no such parameter; it has {listed}"
@@ -98,7 +99,7 @@ def _unknown_reason(known: AgentParameters, agent: str, node: str, name: str, va
 
 
 def complete_parameters(
-    known: AgentParameters, node: str, given: Mapping[str, PropertyValue | None]
+    known: AgentMetadata, node: str, given: Mapping[str, PropertyValue | None]
 ) -> dict[str, PropertyValue | None]:
     """Add the node's name if the agent needs a parameter that selects the machine and none was given."""
     parameter = known.machine_parameter
@@ -107,7 +108,7 @@ def complete_parameters(
 
 
 def check_parameters(
-    access: ClusterAccess, known: AgentParameters, device: FenceDevice, given: Mapping[str, PropertyValue | None]
+    access: ClusterAccess, known: AgentMetadata, device: FenceDevice, given: Mapping[str, PropertyValue | None]
 ) -> Report | None:
     """Validate the parameters without contacting the device; the agent does most of the checking.
 
@@ -140,7 +141,7 @@ def check_parameters(
     return None
 
 
-def check_verification(known: AgentParameters, device: FenceDevice) -> Report | None:
+def check_verification(known: AgentMetadata, device: FenceDevice) -> Report | None:
     """Refuse a program that does not fence, or with Verify=1 an agent that cannot confirm that the machine is off."""
     owner = f"fence device {device.name!r}"
     if device.agent.rpartition("/")[2] in NOT_FENCE_AGENTS:
@@ -155,7 +156,7 @@ def check_verification(known: AgentParameters, device: FenceDevice) -> Report | 
     return bad_property(owner, "Verify", f"{device.agent} {limitation}; set Verify=0 to trust its exit code")
 
 
-def slow_timeout_ms(known: AgentParameters, given: Mapping[str, PropertyValue | None]) -> int | None:
+def slow_timeout_ms(known: AgentMetadata, given: Mapping[str, PropertyValue | None]) -> int | None:
     """Return a Timeout for an agent whose metadata or parameters let it take longer than usual, as for clouds."""
     defaults = {each.name: each.default for each in known.help}
 
@@ -170,7 +171,7 @@ def slow_timeout_ms(known: AgentParameters, given: Mapping[str, PropertyValue | 
     return min((limit_s + pauses_s + LOGIN_MARGIN_S) * 1_000, TIMEOUT_MS_MAX)
 
 
-def agent_notes(config: Config, known: AgentParameters, device: FenceDevice) -> list[str]:
+def agent_notes(config: Config, known: AgentMetadata, device: FenceDevice) -> list[str]:
     """Return a note if the device cannot work, or does not cut the power."""
     if defect := device_defect(config, device):
         return [f"Fence device {device.name} cannot be used: {defect}."]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
@@ -16,7 +16,10 @@ from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.security.redaction import Redactor, texts_of_secret
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, embedded_secrets, is_secret_parameter
 from clussvc.model.settings import FILE_LIST_BYTES_MAX
-from clussvc.ports import AgentParameters, ClusterAccess
+from clussvc.ports import ClusterAccess
+
+if TYPE_CHECKING:
+    from clussvc.fencing.agents import AgentMetadata
 from clussvc.resources.hooks.calls import Answer, HookCall
 from clussvc.resources.known_types import type_of
 
@@ -153,7 +156,7 @@ class UnprivilegedAccess:
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
         """Do nothing: fence agents run only for an administrator."""
 
-    def fence_agent(self, agent: str) -> AgentParameters:
+    def fence_agent(self, agent: str) -> AgentMetadata:
         """Return the metadata of an agent, provided that an administrator has already configured it."""
         if all(each.agent != agent for each in self._config.fence_devices.values()):
             raise _needs_administrator(f"The fence agent {agent[:60]!r} is not in use yet, and trying it")

@@ -70,7 +70,7 @@ class LogManager:
         *,
         cluster_id: str,
         factory: LogFactory,
-        send: Callable[[int, FrameKind, bytes], None],
+        send: Callable[[int, FrameKind, bytes], object],
         notify: Callable[[PeerOnOldLog | QuorumChangeReceived], None],
         die: Callable[[str], None],
     ) -> None:

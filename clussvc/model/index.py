@@ -10,7 +10,7 @@ The cache only saves time and never affects a result. Indexes are immutable and 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import compress
 from operator import is_, is_not
@@ -148,27 +148,9 @@ def _cache_index(objects: Mapping[Any, Any], index: Index) -> None:
     _cache = ((objects, index), *others[: CACHED_MAX - 1])
 
 
-def _build_index(objects: Iterable[Named]) -> Index:
-    ids: dict[str, Any] = {}
-    positions: dict[Any, int] = {}
-    members: dict[Any, list[Any]] = {}
-    parallel: list[Any] = []
-    types: dict[str, Any] = {}
-    linked: list[tuple[None, Named]] = []
-    for each in objects:
-        if kind := _type_of(each):
-            types.setdefault(kind, each.id)
-        elif _providers_of(each):
-            linked.append((None, each))
-        positions[each.id] = len(positions)
-        ids.setdefault(each.name.casefold(), each.id)
-        group = _group_of(each)
-        if group is not None:
-            members.setdefault(group, []).append(each.id)
-        if _parallel(each):
-            parallel.append(each.id)
-    found = {group: tuple(held) for group, held in members.items()}
-    return _relinked(Index(ids=ids, positions=positions, members=found, parallel=tuple(parallel), types=types), linked)
+def _build_index(objects: Collection[Named]) -> Index:
+    linked = [(None, each) for each in objects if _providers_of(each)]
+    return _relinked(_extended(Index(ids={}, positions={}), objects), linked)
 
 
 def _relinked(index: Index, changes: Iterable[tuple[Named | None, Named]]) -> Index:
@@ -193,19 +175,25 @@ def _providers_of(each: Any) -> tuple[str, ...]:
     return getattr(each, "provider_names", ())
 
 
-def _extended(index: Index, added: Sequence[Named]) -> Index:
-    ids, positions, members = dict(index.ids), dict(index.positions), dict(index.members)
+def _extended(index: Index, added: Iterable[Named]) -> Index:
+    """Return the index with these objects appended, except for their dependencies."""
+    ids, positions, types = dict(index.ids), dict(index.positions), dict(index.types)
+    parallel = list(index.parallel)
+    new_members: dict[Any, list[Any]] = {}
     for each in added:
         positions[each.id] = len(positions)
         ids.setdefault(each.name.casefold(), each.id)
+        if kind := _type_of(each):
+            types.setdefault(kind, each.id)
         group = _group_of(each)
         if group is not None:
-            members[group] = (*members.get(group, ()), each.id)
-    parallel = tuple(each.id for each in added if _parallel(each))
-    types = {kind: each.id for each in reversed(added) if (kind := _type_of(each))} | dict(index.types)
-    return replace(
-        index, ids=ids, positions=positions, members=members, parallel=(*index.parallel, *parallel), types=types
-    )
+            new_members.setdefault(group, []).append(each.id)
+        if _parallel(each):
+            parallel.append(each.id)
+    members = dict(index.members)
+    for group, held in new_members.items():
+        members[group] = (*members.get(group, ()), *held)
+    return replace(index, ids=ids, positions=positions, members=members, parallel=tuple(parallel), types=types)
 
 
 def _group_of(each: Any) -> Any:

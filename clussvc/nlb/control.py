@@ -147,37 +147,21 @@ def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
 
 def command_host(wishes: AdminState, command: str) -> tuple[AdminState, ControlStatus]:
     """Apply one of HOST_COMMANDS to the desired state of one host."""
+    assert command in HOST_COMMANDS, f"{command} is not a command for a host"
     now = wishes.host
-    match command:
-        case "resume":
-            if now is not HostAdminState.SUSPENDED:
-                return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostAdminState.STOPPED), ControlStatus.OK
-        case "suspend":
-            if now is HostAdminState.SUSPENDED:
-                return wishes, ControlStatus.ALREADY
-            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.SUSPENDED), status
+    if command == "resume":
+        if now is not HostAdminState.SUSPENDED:
+            return wishes, ControlStatus.ALREADY
+        return replace(wishes, host=HostAdminState.STOPPED), ControlStatus.OK
+    wanted = HostAdminState(command)
+    if now is wanted:
+        return wishes, ControlStatus.ALREADY
     if now is HostAdminState.SUSPENDED:
         return wishes, ControlStatus.SUSPENDED
-    match command:
-        case "start":
-            if now is HostAdminState.STARTED:
-                return wishes, ControlStatus.ALREADY
-            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.STARTED), status
-        case "stop":
-            if now is HostAdminState.STOPPED:
-                return wishes, ControlStatus.ALREADY
-            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.STOPPED), status
-        case "drainstop":
-            if now is HostAdminState.STOPPED:
-                return wishes, ControlStatus.STOPPED
-            if now is HostAdminState.DRAINING:
-                return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostAdminState.DRAINING), ControlStatus.OK
-    raise AssertionError(f"{command} is not a command for a host")
+    if now is HostAdminState.STOPPED and wanted is HostAdminState.DRAINING:
+        return wishes, ControlStatus.STOPPED
+    status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+    return replace(wishes, host=wanted), status
 
 
 def command_rules(

@@ -15,20 +15,18 @@ from clussvc.comms.stream_tcp import StreamTransport
 from clussvc.consensus.log_manager import LogManager
 from clussvc.fencing.agents import AgentMetadata, read_metadata
 from clussvc.fencing.catalogue import installed_agents
-from clussvc.global_update.updates import Update
 from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import NodeId, RequestId, ResourceId
+from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum
-from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
+from clussvc.model.records import Author
 from clussvc.model.reports import Report
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.resources.figures import ClusterFigures, Sample
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
-from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
@@ -86,7 +84,7 @@ class Components:
 
 
 class AdminBackend:
-    """Serves the admin API from its request threads. ``ports.ClusterAccess`` documents the methods in detail.
+    """Serves the admin API from its request threads. ``ports.ClusterAccess`` documents the methods.
 
     Several components need the back end themselves, so it is created first and receives them in :meth:`attach`.
     """
@@ -98,6 +96,13 @@ class AdminBackend:
         self._node_config = node_config
         self._clock = clock
         self._figures = FigureCollector(NodeId(node_config.node_id), node_config.run, self.inquire)
+        self.node_id = runtime.node_id
+        self.config = runtime.config
+        self.execute = runtime.execute
+        self.wait_for_index = runtime.wait_for_index
+        self.history = runtime.history
+        self.redactor = runtime.redactor
+        self.stop_service = runtime.stop_service
 
     def attach(self, components: Components) -> None:
         """Complete the back end. Must be called before any component is started."""
@@ -105,16 +110,7 @@ class AdminBackend:
 
     # --- Configuration and history ------------------------------------------------------------------------------------
 
-    def node_id(self) -> NodeId:
-        """Return the id of this node."""
-        return self._runtime.node_id()
-
-    def config(self) -> Config:
-        """Return the configuration at the latest index applied on this node."""
-        return self._runtime.config()
-
     def view(self) -> LiveView:
-        """Return this node's live state."""
         view = self._runtime.view()
         try:
             problems = self._parts.type_problems.problems(self.config())
@@ -122,35 +118,10 @@ class AdminBackend:
             return view  # There is no configuration yet.
         return replace(view, type_problems=problems) if problems else view
 
-    def execute(
-        self,
-        update: Update,
-        *,
-        request: RequestId | None = None,
-        author: Author = NOBODY,
-        timeout_ms: int = 10_000,
-    ) -> Report | None:
-        """Propose an update and wait for the outcome."""
-        return self._runtime.execute(update, request=request, author=author, timeout_ms=timeout_ms)
-
-    def wait_for_index(self, index: int, timeout_ms: int) -> bool:
-        """Wait until this node has applied the log up to ``index``, and return whether it has."""
-        return self._runtime.wait_for_index(index, timeout_ms)
-
-    def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """Read the event history."""
-        return self._runtime.history(after=after, limit=limit, wait_ms=wait_ms, only=only)
-
-    def redactor(self) -> Redactor:
-        """Return the redactor for all secrets that this node knows."""
-        return self._runtime.redactor()
-
     def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
-        """Record an action in the audit trail."""
         self._parts.audit.record(action, message, author, warning=warning)
 
     def backup(self) -> bytes:
-        """Return a backup of the configuration and the cluster's keys."""
         from clussvc.setup.backup import KEYS, Backup, pack_backup
 
         with self._parts.keys.locked() as ring:
@@ -162,22 +133,18 @@ class AdminBackend:
     # --- Certificates and the web console -----------------------------------------------------------------------------
 
     def make_join_token(self, *, node_name: str, valid_s: int) -> str | Report:
-        """Create a one-time join token for a new node, or return the refusal."""
         return self._parts.issuer.join_token(node_name=node_name, valid_s=valid_s)
 
     def make_admin_certificate(self, *, name: str, role: str) -> Mapping[str, str]:
-        """Issue a certificate for a remote administrator."""
         with self._parts.keys.lock:
             issued = self._parts.issuer.administrator(name=name, role=role)
             return {**issued, "ca": issued["ca"] + self._parts.keys.read().files["other.pem"].decode()}
 
     def renew_admin_certificate(self, certificate: str) -> Mapping[str, str]:
-        """Issue the successor of an administrator's certificate."""
         with self._parts.keys.locked() as ring:
             return self._parts.issuer.renew(certificate, ring)
 
     def certificate_ends(self) -> Mapping[str, str]:
-        """Return the expiry dates of the CA certificate and of the node certificates that this node has seen."""
         config, own = self.config(), self._parts.certificates.expiry_dates()
         shown = {"authority": own["authority"], config.node_name(self.node_id()): own["node"]}
         for node, certificate in sorted(self._parts.streams.certificates().items()):
@@ -185,47 +152,37 @@ class AdminBackend:
         return {whose: f"{end:%Y-%m-%d}" for whose, end in shown.items()}
 
     def console_link(self, link_id: str, who: str) -> Mapping[str, str]:
-        """Return a sign-in link to the web console."""
         return self._parts.console.link(link_id, who)
 
     def console_sessions(self) -> ConsoleSessions:
-        """Return the sessions of the web console."""
         return self._parts.console.sessions
 
     # --- Resource types -----------------------------------------------------------------------------------------------
 
     def installed_types(self) -> Sequence[TypeDeclaration]:
-        """Return the resource types installed on this node."""
         return self._parts.inspector.installed()[0]
 
     def type_faults(self) -> Mapping[str, TypeFault]:
-        """Return the faults of the installed types."""
         return self._parts.inspector.packages.inventory.faults
 
     def call_hook(self, config: Config, call: HookCall) -> Sequence[Answer]:
-        """Call a hook of a type."""
         return self._parts.inspector.call_hook(config, call, self.redactor())
 
     def claims(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> Sequence[Sequence[str]]:
-        """Return what resources with these types and values claim."""
         return self._parts.inspector.claims(questions)
 
     def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Return the problems that a resource type finds in these property values."""
         return self._parts.inspector.problems(type_name, values)
 
     def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
-        """Run a resource's configuration check on a node, and return the problems."""
         return config_checks.check_on_node(self, self._parts.inspector, check, node)
 
     def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
-        """Send a request to this node's NLB host of a resource."""
         return self._parts.balancers.ask(resource, question)
 
     # --- Quorum and fencing -------------------------------------------------------------------------------------------
 
     def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
-        """Validate and prepare a new quorum configuration. Raises ClusterError."""
         config, index = self.config(), self._runtime.applied_index
         return choose_on_running(
             QuorumRequest(place=place, max_log_kb=max_log_kb, hold_ms=max(0, hold_ms), force=force),
@@ -235,7 +192,6 @@ class AdminBackend:
         )
 
     def prepare_witness(self, path: str, token: str, *, force: bool, credential: str = "") -> None:
-        """Initialise a witness for this cluster. Raises ClusterError."""
         nodes = [each for node in self.config().nodes.values() for each in (node.name, *node.addresses)]
         file, writer = self._node_config, self._parts.witness_writer
         try:
@@ -254,11 +210,9 @@ class AdminBackend:
             raise
 
     def fence_agents(self) -> Sequence[str]:
-        """Return the names of the fence agents installed on this node."""
         return installed_agents()
 
     def fence_agent(self, agent: str) -> AgentMetadata:
-        """Return the metadata of a fence agent installed on this node."""
         return read_metadata(agent)
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
@@ -267,44 +221,35 @@ class AdminBackend:
             self._parts.fencing.use(device, action, self.config().node_name(device.node), timeout_ms=timeout_ms)
 
     def fence_level(self, devices: Sequence[FenceDevice], reason: str) -> None:
-        """Fence a node with all devices of one fencing level."""
         self._parts.fencing.switch_level_off(devices, self.config().node_name(devices[0].node), reason)
 
     # --- Diagnostics --------------------------------------------------------------------------------------------------
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
-        """Send a query to the nodes, and return their answers by node name."""
         return self._parts.queries.inquire(question, nodes)
 
     def figures(self, nodes: Sequence[Node]) -> ClusterFigures:
-        """Return the current figures of the replicas on these nodes. It waits at most a second for other nodes."""
         return self._figures.collect(nodes)
 
     def published_metrics(self) -> Mapping[ResourceId, Sequence[Sample]]:
-        """Return the valid metrics that resources have published on this node."""
         return local_metrics(self._node_config.run)
 
     def connection_counts(self) -> Sequence[ConnectionCounts]:
-        """Return this node's counters for each address with ResetConnections."""
         return self._parts.connections.counts()
 
     def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
-        """Return the wall clock times of the nodes."""
         config = self.config()
         names = [node.name for node in config.nodes.values()]
         return self._parts.clocks.read(config.node_name(self.node_id()), names, max_age_ms)
 
     def send_test_notification(self, author: Author) -> Mapping[str, str]:
-        """Send a test event to every configured hook, and return the errors."""
         config = self.config()
         return self._parts.notifier.send_test(config, config.node_name(self.node_id()), author)
 
     def shortcomings(self) -> tuple[str, ...]:
-        """Return the current warnings about this node."""
         return self._parts.shortcomings()
 
     def measure_timing(self) -> TimingMeasured:
-        """Return the worst delays since the previous call."""
         late_ms, gaps = self._parts.native.measure()
         core_late_ms = self._runtime.take_max_delay_ms()
         config = self.config()
@@ -326,7 +271,6 @@ class AdminBackend:
         return found
 
     def statistics(self) -> Mapping[str, int | str]:
-        """Return the counters of the network and the replicated log."""
         parts = self._parts
         streams = parts.streams.statistics()
         return {

@@ -361,7 +361,7 @@ class ClusterService(Runtime):
                 UseWitnessDecision: self._logs.use_decision,
                 StartMonitor: self._start_monitor,
                 StopMonitor: self._stop_monitor,
-                CommandMonitor: self._command_monitor,
+                CommandMonitor: lambda action: self._monitors.send(action.monitor, action.command),
                 LogRecord: self._note,
                 FenceSelf: self._fence_self,
                 FenceNode: self._fence_node,
@@ -477,7 +477,7 @@ class ClusterService(Runtime):
             factory=LogFactory(
                 begin=self._begin_log, discard=self._log_storage.discard, snapshot=self._log_storage.snapshot
             ),
-            send=lambda node, kind, payload: _ignore(self._streams.send(node, kind, payload)),
+            send=self._streams.send,
             notify=self._inbox.put,
             die=self.die,
         )
@@ -868,9 +868,6 @@ class ClusterService(Runtime):
         mark_clean(self._node_config.run, action.monitor)
         self._monitors.stop(action.monitor)
 
-    def _command_monitor(self, action: CommandMonitor) -> None:
-        self._monitors.send(action.monitor, action.command)
-
     # --- Eviction -----------------------------------------------------------------------------------------------------
 
     def _has_evicted(self, node: int) -> bool:
@@ -995,8 +992,7 @@ class ClusterService(Runtime):
         log.warning("certificate.ends", because=problem)
         config = self._core.config
         if config is not None and config.level >= 1 and self._view.holds_quorum:
-            node = self._view.node
-            self.execute(ReportNodeFault(node=node, because=f"On {config.node_name(node)} {problem}"))
+            self._report_problem(problem)
 
     def _report_problem(self, problem: str) -> None:
         """Add a warning about this node to the event history, if the node has quorum and the level allows it."""
@@ -1057,7 +1053,3 @@ def _in_use(where: tuple[tuple[str, int], ...], internal: tuple[int, ...] | None
     """Return the addresses of a peer for TCP streams, best first. If none is on an internal network, all are used."""
     wanted = tuple(where[position] for position in internal or () if position < len(where))
     return wanted or where
-
-
-def _ignore(_queued: bool) -> None:
-    """Ignore the result of a send; the log's protocol retransmits whatever could not be queued."""

@@ -252,19 +252,6 @@ def _speed_up_imports() -> None:
     sys.modules["rich"] = None  # type: ignore[assignment]
 
 
-def _start_flags(options: argparse.Namespace) -> StartFlags:
-    flags = StartFlags(
-        fixquorum=options.fixquorum,
-        noquorumlogging=options.noquorumlogging,
-        resetquorumlog=options.resetquorumlog,
-        forcequorum=options.forcequorum,
-        nogroupinfoevtlogging=options.nogroupinfoevtlogging,
-        norepevtlogging=options.norepevtlogging,
-    )
-    flags.validate()
-    return flags
-
-
 def _run(options: argparse.Namespace) -> int:
     from clussvc.eventlog.log import configure
     from clussvc.service.daemon import ClusterService
@@ -278,7 +265,8 @@ def _run(options: argparse.Namespace) -> int:
         reason = f"node_id is {file.node_id}, but this machine was set up as one of the nodes {known}"
         raise ClusterError("node-file-bad", f"{options.config}: {reason}")
     level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
-    flags = _start_flags(options)
+    flags = StartFlags(**{name: getattr(options, name) for name in StartFlags.__dataclass_fields__})
+    flags.validate()
     threading.excepthook = _die_with_thread
     with service_lock(file.data):
         # Read the files again: before the lock was taken, the node may have been cleaned up and set up as another one.

@@ -22,7 +22,7 @@ from typing import Final
 
 from clussvc.model.messages import Message
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, HostState, read_parameters
+from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, read_parameters
 from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
 from clussvc.nlb.mac import Address
 
@@ -88,7 +88,7 @@ class NlbProperties:
         if commanded is not None:
             return commanded
         host = self.host(node)
-        return AdminState(host=_INITIAL[host.initial]) if host is not None else AdminState()
+        return AdminState(host=HostAdminState[host.initial.name]) if host is not None else AdminState()
 
     def interface_on(self, node: str) -> str:
         """Return the interface configured for a node, or an empty string if it is to be found by address."""
@@ -171,12 +171,6 @@ def _unsupported(cluster: ClusterParameters) -> list[str]:
         )
     return found
 
-
-_INITIAL = {
-    HostState.STARTED: HostAdminState.STARTED,
-    HostState.STOPPED: HostAdminState.STOPPED,
-    HostState.SUSPENDED: HostAdminState.SUSPENDED,
-}
 
 MASTER_REMEDY: Final = "Set Master=1 on exactly one of its members."
 _ADAPTER = re.compile(r"[^\s/]{1,15}")

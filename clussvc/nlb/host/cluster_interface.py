@@ -50,19 +50,13 @@ class ClusterInterface:
     def open(self, cluster: ClusterParameters) -> None:
         """Join the cluster's groups, add its virtual addresses, and listen for requests for them."""
         mac, vips = cluster.link_address(), cluster.all_vips
+        group = igmp_group(cluster.address.address) if cluster.mode is OperationMode.IGMP else None
         with contextlib.ExitStack() as undo:
-            self._memberships = interface.MacMemberships(self.link, mac, vips)
-            undo.callback(self._memberships.close)
-            self._solicited_node = interface.SolicitedNodeMemberships(self.link, vips)
-            undo.callback(self._solicited_node.close)
-            self._igmp = None
-            if cluster.mode is OperationMode.IGMP:
-                self._igmp = interface.IgmpMembership(self.link, igmp_group(cluster.address.address))
-                undo.callback(self._igmp.close)
+            undo.enter_context(interface.memberships(self.link, mac, vips, group))
             interface.renew_addresses(vips)
             self.renew_ms = boottime_ms() + RENEW_INTERVAL_MS
             self._responder = ArpResponder(self.link, vips, mac)
-            undo.pop_all()
+            self._memberships = undo.pop_all()
         self._selector.register(
             self._responder, selectors.EVENT_READ, lambda: self._responder.serve(answer=self._answers)
         )
@@ -84,9 +78,6 @@ class ClusterInterface:
         """Stop answering and leave the groups. The virtual addresses stay until they are removed or expire."""
         self._selector.unregister(self._responder)
         self._responder.close()
-        if self._igmp is not None:
-            self._igmp.close()
-        self._solicited_node.close()
         self._memberships.close()
 
     def reconfigure(self, old: ClusterParameters, new: ClusterParameters) -> None:

@@ -75,6 +75,12 @@ DRAIN_COUNT_INTERVAL_MS: Final = 50
 """The same while the host drains, so that it stops soon after its last connection."""
 
 _TAKING_TRAFFIC: Final = (HostAdminState.STARTED, HostAdminState.DRAINING)
+_CONTROLS: Final = {
+    HostAdminState.STARTED: Control.START,
+    HostAdminState.STOPPED: Control.STOP,
+    HostAdminState.DRAINING: Control.DRAINSTOP,
+    HostAdminState.SUSPENDED: Control.SUSPEND,
+}
 _RULE_STATES: Final = {
     RuleAdminState.ENABLED: RuleState.ENABLED,
     RuleAdminState.DISABLED: RuleState.DISABLED,
@@ -184,10 +190,10 @@ class NlbHost:
 
     def _apply(self, config: HostConfig, facts: Mapping[str, Any]) -> None:
         previous, self._config = self._config, config
-        served = self._probes.answering
+        served = self._probes.health.answering
         self._probes.watch(config.cluster.rules, config.properties.address, boottime_ms())
         # While the convergence machine switches rules, it must see both the old and the new rules as served.
-        self._handle(ProbesAnswered(titles=served | self._probes.answering))
+        self._handle(ProbesAnswered(titles=served | self._probes.health.answering))
         online_before, self._online = self._online, frozenset(map(str, facts["online"]))
         # Likewise, a renamed resource must count as online under both names.
         self._handle(ResourcesOnline(names=online_before | self._online))
@@ -196,7 +202,7 @@ class NlbHost:
             self._handle(ParametersChanged(cluster=config.cluster, host=config.host))
             # The machine sends no new table if only the filter's addresses or timeouts have changed.
             self._load_table(self._machine.table)
-        self._handle(ProbesAnswered(titles=self._probes.answering))
+        self._handle(ProbesAnswered(titles=self._probes.health.answering))
         # A service of an earlier release does not relay claims. In a team, the master's map decides for all members.
         relayed = config.properties.hosts if facts.get("relays_claims") and not config.follows_master else ()
         self._handle(HostsConfigured(hosts=frozenset(one.host for one in relayed)))
@@ -275,17 +281,7 @@ class NlbHost:
         self._perform(self._machine.set_rule_states(states, now))
         if self._machine.desired_state is HostState.SUSPENDED and desired is not HostAdminState.SUSPENDED:
             self._control(Control.RESUME)
-        match desired:
-            case HostAdminState.STARTED:
-                self._control(Control.START)
-            case HostAdminState.STOPPED:
-                self._control(Control.STOP)
-            case HostAdminState.DRAINING:
-                self._control(Control.DRAINSTOP)
-            case HostAdminState.SUSPENDED:
-                self._control(Control.SUSPEND)
-            case _:
-                assert_never(desired)
+        self._control(_CONTROLS[desired])
         if not self._is_draining:
             self._draining_since_ms = None
         elif self._draining_since_ms is None:
@@ -372,7 +368,7 @@ class NlbHost:
     @property
     def _probe_ms(self) -> int | None:
         """When the probes are due. They rest during a suspension, because the servers are frozen."""
-        return None if self.resumption.suspended else self._probes.deadline_ms
+        return None if self.resumption.suspended else self._probes.health.deadline_ms
 
     def tick(self) -> None:
         """Run the timers that are due."""
@@ -391,7 +387,7 @@ class NlbHost:
                 self._handle(report)
             interval_ms = DRAIN_COUNT_INTERVAL_MS if self._is_draining else COUNT_INTERVAL_MS
             self._count_ms = max(now + interval_ms, self._countable_ms)
-            faults = queries.faults(self._machine.view(now), self._config, self._probes) | self._exclusions(now)
+            faults = queries.faults(self._machine.view(now), self._config, self._probes.health) | self._exclusions(now)
             self.warnings = self._warnings.update({} if self.resumption.suspended else faults, now)
         if now >= self._channel.name_due_ms:
             self._channel.send_name(self._config.host, now)
@@ -415,7 +411,7 @@ class NlbHost:
             else f"Port rule '{change.title}' takes no new clients here: its probe fails ({change.reason})."
         )
         self._log_event(0, text)
-        self._handle(ProbesAnswered(titles=self._probes.answering))
+        self._handle(ProbesAnswered(titles=self._probes.health.answering))
 
     def _team_member_changed(self) -> None:
         self._check_team()
@@ -550,14 +546,14 @@ class NlbHost:
         if (now := boottime_ms()) >= self._countable_ms:
             self._count_connections(now)
         view = self._effective_view(now)
-        return queries.status(view, self._config, self._filter, self._probes) | {
+        return queries.status(view, self._config, self._filter, self._probes.health) | {
             "in_team": self._interface.up and bool(self._master_table) and self._team_state is HostAdminState.STARTED,
             "findings": [
                 *(finding.message for finding in view.findings),
                 *view.stall_reports,
                 *queries.relay_findings(view, self._config).values(),
                 *((self.isolation,) if self.isolation else ()),
-                *queries.probe_findings(self._config, self._probes).values(),
+                *queries.probe_findings(self._config, self._probes.health).values(),
                 *(() if self._team_complete else (self._team.incomplete_reason(boottime_ms()),)),
             ],
             "parameters_digest": self._config.digest,

@@ -179,35 +179,65 @@ class HostProcess:
     def _answer(self, line: bytes) -> dict[str, Any]:
         try:
             request = json.loads(line)
-            known = {
-                "facts": self._facts,
-                "health": self._health,
-                "status": self._status,
-                "connections": self._connections,
-                "explain": self._explain,
-                "team": self._team,
-                "peer": self._peer,
-                "notes": self._notes,
-                "drain": self._drain,
-                "suspend": self._suspend,
-                "resume": self._resume,
-                "outbox": self._outbox,
-                "claim": self._claim,
-                "verdict": self._verdict,
-                "step_aside": self._step_aside,
-            }.get(str(request.get("ask")) if isinstance(request, dict) else "")
         except ValueError:
-            known = None
-        if known is None:
-            return {"refused": "the host does not understand this request"}
+            request = None
         try:
-            return known(request)
+            return self._reply_to(request if isinstance(request, dict) else {})
         except ClusterError as error:
-            if known == self._facts:
+            if request["ask"] == "facts":
                 self._facts_error = error.message
             return {"refused": error.message}
 
-    def _facts(self, request: dict[str, Any]) -> dict[str, Any]:
+    def _reply_to(self, request: dict[str, Any]) -> dict[str, Any]:
+        match request.get("ask"):
+            case "facts":
+                self._facts(request)
+            case "health":
+                return self._health()
+            case "status":
+                status = self._require_host().status()
+                return status | {"events": list(self._events), "parameters_trouble": self._facts_error}
+            case "connections":
+                return self._require_host().connections()
+            case "explain":
+                args = [str(request.get(name, "")) for name in ("protocol", "client", "server", "flags")]
+                return self._require_host().explain(*args)
+            case "team":
+                return self._require_host().team()
+            case "peer":
+                self._require_host().record_peer(request["node"], request["status"])
+            case "notes":
+                after = request.get("after")
+                notes = [one for one in self._events if isinstance(after, int) and one["number"] > after]
+                return {"notes": notes, "wants_facts": self._host is not None and self._host.resumption.wants_facts}
+            case "drain":
+                return self._require_host().drain(planned=bool(request.get("planned")))
+            case "suspend":
+                self._require_host().suspend()
+            case "resume":
+                self._require_host().resume()
+            case "outbox":
+                self._require_host()
+                return {"later": True}
+            case "claim":
+                return {"verdict": ClaimVerdict.GRANTED.value if self._host is None else self._host.judge(request)}
+            case "verdict":
+                self._require_host().handle_verdict(request)
+            case "step_aside":
+                below = request.get("below")
+                return {"aside": isinstance(below, int) and self._require_host().step_aside(below)}
+            case _:
+                return {"refused": "the host does not understand this request"}
+        return {"ok": True}
+
+    def _health(self) -> dict[str, Any]:
+        if self._host is None:
+            reason = self._facts_error or "the service has not sent the host its configuration yet"
+            return {"ready": False, "waits_for": reason, "trouble": reason, "failed": reason if self._fatal else ""}
+        # Parameters that cannot be applied now leave the host unchanged, which is not a failure.
+        return self._host.health() | {"parameters_trouble": self._facts_error}
+
+    def _facts(self, request: dict[str, Any]) -> None:
         if self._fatal is not None:
             raise self._fatal.with_traceback(None)
         if self._host is None:
@@ -221,63 +251,6 @@ class HostProcess:
         else:
             self._host.apply_facts(request)
         self._facts_error = ""
-        return {"ok": True}
-
-    def _health(self, request: dict[str, Any]) -> dict[str, Any]:
-        if self._host is None:
-            reason = self._facts_error or "the service has not sent the host its configuration yet"
-            return {"ready": False, "waits_for": reason, "trouble": reason, "failed": reason if self._fatal else ""}
-        # Parameters that cannot be applied now leave the host unchanged, which is not a failure.
-        return self._host.health() | {"parameters_trouble": self._facts_error}
-
-    def _status(self, request: dict[str, Any]) -> dict[str, Any]:
-        status = self._require_host().status()
-        return status | {"events": list(self._events), "parameters_trouble": self._facts_error}
-
-    def _connections(self, request: dict[str, Any]) -> dict[str, Any]:
-        return self._require_host().connections()
-
-    def _explain(self, request: dict[str, Any]) -> dict[str, Any]:
-        args = [str(request.get(name, "")) for name in ("protocol", "client", "server", "flags")]
-        return self._require_host().explain(*args)
-
-    def _drain(self, request: dict[str, Any]) -> dict[str, Any]:
-        return self._require_host().drain(planned=bool(request.get("planned")))
-
-    def _suspend(self, request: dict[str, Any]) -> dict[str, Any]:
-        self._require_host().suspend()
-        return {"ok": True}
-
-    def _resume(self, request: dict[str, Any]) -> dict[str, Any]:
-        self._require_host().resume()
-        return {"ok": True}
-
-    def _outbox(self, request: dict[str, Any]) -> dict[str, Any]:
-        self._require_host()
-        return {"later": True}
-
-    def _claim(self, request: dict[str, Any]) -> dict[str, Any]:
-        return {"verdict": ClaimVerdict.GRANTED.value if self._host is None else self._host.judge(request)}
-
-    def _verdict(self, request: dict[str, Any]) -> dict[str, Any]:
-        self._require_host().handle_verdict(request)
-        return {"ok": True}
-
-    def _step_aside(self, request: dict[str, Any]) -> dict[str, Any]:
-        below = request.get("below")
-        return {"aside": isinstance(below, int) and self._require_host().step_aside(below)}
-
-    def _notes(self, request: dict[str, Any]) -> dict[str, Any]:
-        after = request.get("after")
-        notes = [one for one in self._events if isinstance(after, int) and one["number"] > after]
-        return {"notes": notes, "wants_facts": self._host is not None and self._host.resumption.wants_facts}
-
-    def _team(self, request: dict[str, Any]) -> dict[str, Any]:
-        return self._require_host().team()
-
-    def _peer(self, request: dict[str, Any]) -> dict[str, Any]:
-        self._require_host().record_peer(request["node"], request["status"])
-        return {"ok": True}
 
     def _require_host(self) -> NlbHost:
         if self._host is None:

@@ -19,37 +19,23 @@ class ProbeRunner:
         """Create the runner. ``changed`` is called when a rule starts or stops being served here."""
         self._selector = selector
         self._changed = changed
-        self._health = ProbeHealth()
+        self.health = ProbeHealth()
         self._address: Address | None = None
         self._connections: dict[str, ProbeConnection] = {}
 
     def watch(self, rules: Iterable[PortRule], address: Address, now: int) -> None:
         """Set the rules. Rules for all virtual addresses are probed at ``address``."""
         self._address = address
-        self._cancel(self._health.watch(rules, now))
-
-    @property
-    def answering(self) -> frozenset[str]:
-        """The titles of the rules that are served here."""
-        return self._health.answering
-
-    def failure(self, title: str) -> str:
-        """Return why a rule is not served here, or an empty string if it is served or has no probe."""
-        return self._health.failure(title)
-
-    @property
-    def deadline_ms(self) -> int | None:
-        """When :meth:`tick` is due, or None if there are no probes."""
-        return self._health.deadline_ms
+        self._cancel(self.health.watch(rules, now))
 
     def tick(self, now: int) -> None:
         """Cancel the probes that have timed out, and start those that are due."""
-        late, changes = self._health.expire(now)
+        late, changes = self.health.expire(now)
         self._cancel(late)
         for change in changes:
             self._changed(change)
         assert self._address is not None
-        for rule in self._health.begin(now):
+        for rule in self.health.begin(now):
             assert rule.probe is not None
             connection = self._connections[rule.title] = ProbeConnection(
                 self._selector, partial(self._on_probe_done, rule.title)
@@ -68,6 +54,6 @@ class ProbeRunner:
 
     def _on_probe_done(self, title: str, reason: str) -> None:
         self._connections.pop(title, None)
-        change = self._health.finish(title, reason)
+        change = self.health.finish(title, reason)
         if change is not None:
             self._changed(change)

@@ -13,10 +13,10 @@ from clussvc.nlb.control import HostAdminState, RuleAdminState
 from clussvc.nlb.filter.binding import ESP, FLOWS_DEFAULT, GRE, TCP, UDP, decide
 from clussvc.nlb.host.facts import HostConfig
 from clussvc.nlb.host.host_filter import HostFilter
-from clussvc.nlb.host.probes import ProbeRunner
 from clussvc.nlb.mac import Address
 from clussvc.nlb.packets.filter_table import FilterTable
 from clussvc.nlb.packets.synthetic_frames import PacketQuery
+from clussvc.nlb.probe_health import ProbeHealth
 from clussvc.nlb.protocol.messages import HostStatus, HostView, PeerHostView, RuleState
 
 FLOWS_SHOWN_MAX: Final = 1_000
@@ -34,7 +34,7 @@ _STATES: Final = {
 }
 
 
-def status(view: HostView, config: HostConfig, host_filter: HostFilter, probes: ProbeRunner) -> dict[str, Any]:
+def status(view: HostView, config: HostConfig, host_filter: HostFilter, probes: ProbeHealth) -> dict[str, Any]:
     """Return the hosts, rules, counters and history of a ``status`` reply."""
     accepted, dropped = host_filter.totals()
     xdp = host_filter.xdp
@@ -62,7 +62,7 @@ def status(view: HostView, config: HostConfig, host_filter: HostFilter, probes: 
     }
 
 
-def probe_findings(config: HostConfig, probes: ProbeRunner) -> dict[str, str]:
+def probe_findings(config: HostConfig, probes: ProbeHealth) -> dict[str, str]:
     """Return a sentence for each rule whose probe fails on this host, by the key of its warning."""
     return {
         host_warnings.PROBE_PREFIX + rule.title: (
@@ -90,7 +90,7 @@ def relay_findings(view: HostView, config: HostConfig) -> dict[str, str]:
     return {host_warnings.RELAYED: f"{links} Other hosts relay them."} if links else {}
 
 
-def faults(view: HostView, config: HostConfig, probes: ProbeRunner) -> dict[str, str]:
+def faults(view: HostView, config: HostConfig, probes: ProbeHealth) -> dict[str, str]:
     """Return the faults of a started host, by the key of their warning."""
     if config.desired.host is not HostAdminState.STARTED:
         return {}
@@ -173,7 +173,7 @@ def _peer_row(view: HostView, peer: PeerHostView) -> dict[str, Any]:
     }
 
 
-def _rule_row(view: HostView, index: int, config: HostConfig, probes: ProbeRunner) -> dict[str, Any]:
+def _rule_row(view: HostView, index: int, config: HostConfig, probes: ProbeHealth) -> dict[str, Any]:
     rule, state, desired = view.rules[index], view.passing[index], config.desired
     because = ""
     if state is RuleState.DRAINING and desired.of(rule) is RuleAdminState.ENABLED:

@@ -15,7 +15,7 @@ from __future__ import annotations
 import contextlib
 import socket
 import struct
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
@@ -110,69 +110,30 @@ def remove_addresses(vips: Iterable[Address]) -> None:
         rtnetlink.drop_address(index, vip)
 
 
-class MacMemberships:
-    """Makes the interface's hardware filter accept the cluster's MAC address and IPv6 neighbour solicitations."""
+@contextlib.contextmanager
+def memberships(link: Link, mac: bytes, vips: Sequence[Address], igmp_group: IPv4Address | None) -> Iterator[None]:
+    """Make the interface receive the cluster's frames while the context lasts. Raises OSError.
 
-    def __init__(self, link: Link, mac: bytes, vips: Iterable[Address]) -> None:
-        """Add the memberships. Raises OSError."""
-        # A socket for protocol 0 receives nothing. It only holds the memberships.
-        self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
-        try:
-            self._join(link, mac)
-            for vip in vips:
-                if isinstance(vip, IPv6Address):
-                    self._join(link, solicited_node_mac(vip))
-        except BaseException:
-            self._socket.close()
-            raise
-
-    def _join(self, link: Link, mac: bytes) -> None:
-        kind = _MR_MULTICAST if mac[0] & 1 else _MR_UNICAST
-        self._socket.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP, _MEMBERSHIP.pack(link.index, kind, len(mac), mac))
-
-    def close(self) -> None:
-        """Drop the memberships. The kernel removes the addresses from the filter."""
-        self._socket.close()
-
-
-class IgmpMembership:
-    """Membership in the cluster's IPv4 multicast group in the mode igmp. The kernel sends reports and answers
-    queries.
+    Its hardware filter accepts the cluster's MAC address and the neighbour solicitations for virtual IPv6 addresses.
+    The kernel reports the multicast groups, so that switches with IGMP or MLD snooping forward them to this host.
     """
-
-    def __init__(self, link: Link, group: IPv4Address) -> None:
-        """Join the group. Raises OSError."""
-        self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
-        try:
-            request = struct.pack("=4s4si", group.packed, bytes(4), link.index)
-            self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, request)
-        except BaseException:
-            self._socket.close()
-            raise
-
-    def close(self) -> None:
-        """Leave the group. The kernel notifies routers and switches."""
-        self._socket.close()
-
-
-class SolicitedNodeMemberships:
-    """Memberships in the solicited-node multicast groups of the virtual IPv6 addresses.
-
-    The kernel reports them, so that switches with MLD snooping forward neighbour solicitations to this host. It joins
-    these groups automatically only for the interface's own addresses.
-    """
-
-    def __init__(self, link: Link, vips: Iterable[Address]) -> None:
-        self._socket: socket.socket | None = None
-        for group in {solicited_node_group(vip) for vip in vips if isinstance(vip, IPv6Address)}:
+    ipv6_vips = [vip for vip in vips if isinstance(vip, IPv6Address)]
+    with contextlib.ExitStack() as sockets:
+        # A packet socket for protocol 0 receives nothing. It only holds the memberships.
+        packet = sockets.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0))
+        for address in (mac, *map(solicited_node_mac, ipv6_vips)):
+            kind = _MR_MULTICAST if address[0] & 1 else _MR_UNICAST
+            request = _MEMBERSHIP.pack(link.index, kind, len(address), address)
+            packet.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP, request)
+        # The kernel joins the solicited-node groups by itself only for the interface's own addresses.
+        for group in set(map(solicited_node_group, ipv6_vips)):
             # Joining fails if IPv6 is disabled on the interface, but then no IPv6 traffic can reach this host anyway.
             with contextlib.suppress(OSError):
-                if self._socket is None:
-                    self._socket = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
+                ipv6 = sockets.enter_context(socket.socket(socket.AF_INET6, socket.SOCK_DGRAM))
                 request = struct.pack("=16sI", group.packed, link.index)
-                self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, request)
-
-    def close(self) -> None:
-        """Leave the groups."""
-        if self._socket is not None:
-            self._socket.close()
+                ipv6.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, request)
+        if igmp_group is not None:
+            ipv4 = sockets.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+            request = struct.pack("=4s4si", igmp_group.packed, bytes(4), link.index)
+            ipv4.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, request)
+        yield

@@ -125,7 +125,7 @@ class IscsiDevice:
         try:
             self._connect(found["host"], int(found["port"] or DEFAULT_PORT), found["target"], timeout_ms)
             self._block_bytes, blocks = self._capacity()
-            self._sectors = blocks * self._block_bytes // SECTOR_BYTES
+            self.sectors = blocks * self._block_bytes // SECTOR_BYTES
             self.reservations = self._supports_reservations()
         except BaseException:
             self.close()
@@ -188,10 +188,6 @@ class IscsiDevice:
         return True
 
     # --- QuorumDevice -------------------------------------------------------------------------------------------------
-
-    @property
-    def sectors(self) -> int:
-        return self._sectors
 
     @property
     def forces_writes(self) -> bool:

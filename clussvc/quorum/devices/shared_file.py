@@ -61,7 +61,7 @@ class SharedFile:
                 self._file = os.open(path, flags)
                 self._without_direct_access()
             self._identity = _identity(os.fstat(self._file))
-            self._sectors = os.lseek(self._file, 0, os.SEEK_END) // SECTOR_BYTES
+            self.sectors = os.lseek(self._file, 0, os.SEEK_END) // SECTOR_BYTES
         except OSError as error:
             self._close_after_error()
             raise device_error(path, error) from error
@@ -85,10 +85,6 @@ class SharedFile:
         if self._file >= 0:
             os.close(self._file)
 
-    @property
-    def sectors(self) -> int:
-        return self._sectors
-
     def read(self, sector: int, count: int) -> bytes:
         parts = []
         at, left = sector * SECTOR_BYTES, count * SECTOR_BYTES
@@ -108,7 +104,7 @@ class SharedFile:
 
     def write(self, sector: int, data: bytes) -> None:
         assert len(data) % SECTOR_BYTES == 0, len(data)
-        if sector * SECTOR_BYTES + len(data) > self._sectors * SECTOR_BYTES:
+        if sector * SECTOR_BYTES + len(data) > self.sectors * SECTOR_BYTES:
             raise ClusterError("device-lost", f"quorum disk {self._path} has shrunk")
         at, sent = sector * SECTOR_BYTES, 0
         try:

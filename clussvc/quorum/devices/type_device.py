@@ -255,16 +255,12 @@ class TypeDevice:
         self._owns_process = owns_process
         self._won = False
         try:
-            self._sectors = process.arbitrate() // SECTOR_BYTES
+            self.sectors = process.arbitrate() // SECTOR_BYTES
             self._won = True
         except ClusterError:
             if owns_process:
                 process.kill()
             raise
-
-    @property
-    def sectors(self) -> int:
-        return self._sectors
 
     def read(self, sector: int, count: int) -> bytes:
         self._check(sector, count)
@@ -292,7 +288,7 @@ class TypeDevice:
     def _check(self, sector: int, count: int) -> None:
         if not self._won:
             raise ClusterError("device-lost", f"quorum {self._process.url} was released")
-        if sector + count > self._sectors:
+        if sector + count > self.sectors:
             raise ClusterError("device-lost", f"the request exceeds the size of quorum {self._process.url}")
 
     def register(self, key: int) -> None:

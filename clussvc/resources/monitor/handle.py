@@ -19,7 +19,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, Protocol, TypeVar
 
 from clussvc.linux.process.limits import Limits
 from clussvc.linux.process.run_as import RunAs
@@ -86,46 +86,37 @@ _PENDING: Final = frozenset({CallKind.ONLINE, CallKind.OFFLINE})
 _STOPPING: Final = frozenset({CallKind.OFFLINE, CallKind.TERMINATE, CallKind.CLOSE})
 
 
-class HandleSink:
+class HandleSink(Protocol):
     """The monitor as a handle sees it. Methods may be called from any thread, and do not block unless noted."""
 
     def logged(self, resource: ResourceId, level: LogLevel, text: str) -> None:
         """Write to the service log."""
-        raise NotImplementedError
 
     def noticed(self, notice: ResourceNotice) -> None:
         """Report a warning, an event or a failed reload."""
-        raise NotImplementedError
 
     def lease_runs(self) -> bool:
         """Return whether the node holds its lease."""
-        raise NotImplementedError
 
     def lease_overdue_ms(self) -> int:
         """Return how long ago the lease expired; 0 while it runs."""
-        raise NotImplementedError
 
     def release_budget_ms(self) -> int:
         """Return the release budget of the current timing profile."""
-        raise NotImplementedError
 
     def progressed(self, resource: ResourceId, detail: str) -> None:
         """Report progress of a pending resource."""
-        raise NotImplementedError
 
     def failed(self, resource: ResourceId, run: int, why: str) -> None:
         """Report a failure during the run with this number."""
-        raise NotImplementedError
 
     def property_changed(self, resource: ResourceId, name: str, value: PropertyValue | None) -> None:
         """Report that a private property was set or removed."""
-        raise NotImplementedError
 
     def request_sync_set(
         self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0, read_quorum: int = 0
     ) -> Copies:
         """See ``Resource.tell_copies``. Blocks."""
-        raise NotImplementedError
 
     def report_replica_status(
         self,
@@ -135,17 +126,14 @@ class HandleSink:
         term: int = 0,
     ) -> None:
         """See ``Resource.tell_standings``."""
-        raise NotImplementedError
 
     def local_copy(self, name: str) -> LocalCopy:
         """See ``Resource.local_copy``."""
-        raise NotImplementedError
 
     def watch(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
         """Call ``handler`` when ``fd`` is readable. None removes the watch, and blocks until the main loop
         has done so.
         """
-        raise NotImplementedError
 
 
 class ResourceHandle:

@@ -35,11 +35,6 @@ def query(*argv: str, timeout_s: float = QUERY_TIMEOUT_S) -> subprocess.Complete
         return subprocess.CompletedProcess(argv, 127, "", str(error))
 
 
-def boot_id() -> str:
-    """Return the id of this boot. A container has its own."""
-    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-
-
 def service_unit() -> str:
     """Return the system unit whose main process this is, or an empty string.
 

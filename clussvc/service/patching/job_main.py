@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
 from clussvc.service.patching import host, packages
 from clussvc.service.priority import reset_priority
@@ -44,7 +45,7 @@ class Job:
         """Do the work. The state file is on disk before anything happens, so no crash or reboot repeats the job."""
         process = [os.getpid(), started_at(os.getpid())]
         identity = {name: self._request[name] for name in ("service", "unit")}
-        self._save(state="running", began=False, process=process, boot=host.boot_id(), **identity)
+        self._save(state="running", began=False, process=process, boot=boot_id(), **identity)
         actions = {"check": self._check, "update": self._update, "reboot": self._reboot, "restart": self._restart}
         try:
             actions.get(self._request["action"], self._run_command)()

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
 from clussvc.model.operations import Operation
 from clussvc.model.patching.runs import ACTIONS, patch_runs
@@ -53,7 +54,7 @@ def answer_patch(access: ClusterAccess, directory: Path, question: Payload) -> P
     with _STARTING:
         obstacle = "" if path.exists() else _start(access, runs[0], path)
     state = _state_of(path) if path.exists() else {"state": "waiting", "progress": obstacle}
-    has_rebooted = state.get("boot", host.boot_id()) != host.boot_id()
+    has_rebooted = state.get("boot", boot_id()) != boot_id()
     output = _last_output(path.with_suffix(".log"))
     texts = {"output": output, "error": state.get("error", ""), "progress": state.get("progress", "")}
     release = releases() if path.stem == "update" and state["state"] == "succeeded" and state["unit"] else None
@@ -92,7 +93,7 @@ def _own_process() -> list[int | None]:
 def _state_of(path: Path) -> dict[str, Any]:
     state: dict[str, Any] = json.loads(path.read_text())
     pid, started = state["process"]
-    if state["state"] != "running" or (state["boot"] == host.boot_id() and started_at(pid) == started):
+    if state["state"] != "running" or (state["boot"] == boot_id() and started_at(pid) == started):
         return state
     latest: dict[str, Any] = json.loads(path.read_text())  # It may have finished since the first reading.
     if latest["state"] == "running":
@@ -129,7 +130,7 @@ def _request(access: ClusterAccess, run: Operation, path: Path) -> dict[str, Any
         "CLUSSVC_NODE": config.node_name(access.node_id()),
         "CLUSSVC_PATCH_OPERATION": str(run.number),
         "CLUSSVC_PATCH_STEP": action,
-        "CLUSSVC_PATCH_REBOOTED": str(int(reboot.exists() and _state_of(reboot)["boot"] != host.boot_id())),
+        "CLUSSVC_PATCH_REBOOTED": str(int(reboot.exists() and _state_of(reboot)["boot"] != boot_id())),
         "CLUSSVC_PATCH_PACKAGES": str(path.with_name("update.packages")),
     }
     return {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import select
 import shutil
@@ -71,15 +72,15 @@ def test_interface_is_found_by_name_or_address(cable: Cable) -> None:
 
 def test_memberships_live_as_long_as_their_sockets(cable: Cable) -> None:
     link = cable.here.call(interface.find_link, "eth0", VIP)
-    memberships = cable.here.call(interface.MacMemberships, link, bytes.fromhex("01005e7f020b"), (VIP6,))
-    group = cable.here.call(interface.IgmpMembership, link, GROUP)
+    memberships = contextlib.ExitStack()
+    joined = interface.memberships(link, bytes.fromhex("01005e7f020b"), (VIP6,), GROUP)
+    cable.here.call(memberships.enter_context, joined)
 
     listed = cable.ip("maddress", "show", "dev", "eth0")
     assert "01:00:5e:7f:02:0b" in listed
     assert "33:33:ff:00:00:10" in listed
     assert str(GROUP) in listed
     memberships.close()
-    group.close()
     wait_until(lambda: "01:00:5e:7f:02:0b" not in cable.ip("maddress", "show", "dev", "eth0"), "it has not left")
     assert str(GROUP) not in cable.ip("maddress", "show", "dev", "eth0")
 

@@ -140,9 +140,9 @@ def test_hung_server_passes_tcp_and_times_out_http(selector: selectors.BaseSelec
         for key, _ in selector.select(1):
             key.data()
     assert [HealthChange(title=f"All {server.port}-{server.port} TCP", answering=True, reason="")] == changes
-    assert "no probe has finished yet" == probes.failure("All 80-80 TCP")
-    assert 100 == probes.deadline_ms
+    assert "no probe has finished yet" == probes.health.failure("All 80-80 TCP")
+    assert 100 == probes.health.deadline_ms
     probes.tick(100)
-    assert "no answer within 100 ms" == probes.failure("All 80-80 TCP")
+    assert "no answer within 100 ms" == probes.health.failure("All 80-80 TCP")
     probes.close()
     server.end()
