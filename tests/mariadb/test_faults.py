@@ -124,6 +124,5 @@ def test_a_primary_with_a_full_disk_is_replaced(database):
     with database.writing():
         primary.run("fallocate", "--length", "1G", f"{MOUNT_POINT}/ballast")
         wait_for_primary(database, *replicas)
-        database.wait_for_text("full", "status")
+        database.wait_for_text("is full", "status")
         primary.run("rm", f"{MOUNT_POINT}/ballast")
-        database.command("group", "start", "DB Replicas")

@@ -1,6 +1,7 @@
 """Mistakes of users and administrators, and routine changes, on a running database."""
 
 import contextlib
+import re
 import subprocess
 
 import pytest
@@ -18,9 +19,17 @@ def replica_group(database, node):
     return next(instance["name"] for instance in instances if instance["node"] == node.name)
 
 
-def test_a_healthy_database_is_reported_as_such(database):
-    database.settle()
+def test_status_and_metrics_show_the_roles_and_the_lag(database):
+    primary, _, spare = database.settle()
     database.wait_for_text(": ok", "status")
+    database.wait_for_text(f"{spare.name} kept as a spare", "status")
+    database.command("/priv", "MetricsPort=9345")
+
+    def lag_series():
+        page = primary.run("curl", "--silent", f"http://{primary.address}:9345/metrics").stdout
+        return re.findall(rf'^clussvc_replica_\w*lag\w*{{.*"{spare.name}".*}} 0', page, re.MULTILINE)
+
+    wait_until(lag_series, "the metrics have the lag", limit_s=20)
 
 
 @pytest.mark.parametrize(

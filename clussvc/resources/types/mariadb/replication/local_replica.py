@@ -62,6 +62,7 @@ class LocalReplica:
         resource = self._resource
         resource.wait_until(self._get_data, limit_ms=NO_LIMIT_MS, every_ms=50)
         resource.clear_warning("clone")
+        resource.wait_until(self._has_space, limit_ms=NO_LIMIT_MS)
         deadline_s = time.monotonic() + ELECTION_WAIT_S
         recovery = resource.wait_until(lambda: self._choose_recovery(deadline_s), limit_ms=NO_LIMIT_MS, every_ms=50)
         self._start_server(truncate=recovery is Recovery.TRUNCATE)
@@ -101,6 +102,13 @@ class LocalReplica:
         elif self._fetch():
             self._install("incomplete")
         return layout.has_data
+
+    def _has_space(self) -> bool:
+        """Check the disk. A server that starts on a full one hangs, and tries again only once a minute."""
+        is_full = self.layout.is_full
+        if is_full:
+            self._resource.report_waiting(f"free space, because the disk of {self.layout.folder} is full")
+        return not is_full
 
     def _choose_recovery(self, deadline_s: float) -> Recovery | None:
         """Return how the server is to recover, or None if that is still open.
