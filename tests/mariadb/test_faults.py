@@ -89,6 +89,18 @@ def test_a_stalled_acknowledger_is_replaced_and_barred(database):
     assert "1" == database.sql(primary, "SELECT COUNT(*) FROM mysql.user WHERE user LIKE 'clussvc_sync%'")
 
 
+def test_a_loss_of_quorum_suspends_the_servers_and_restarts_none(database):
+    nodes = database.settle()
+    ids = [database.sql(node, "SELECT @@server_id") for node in nodes]
+    with database.writing():
+        for node in nodes:
+            node.mute()
+        wait_until(lambda: database.cluster.group("DB", on=nodes[0]).state == "Suspended", "a suspension", limit_s=25)
+        for node in nodes:
+            node.heal()
+    assert ids == [database.sql(node, "SELECT @@server_id") for node in nodes]
+
+
 def test_all_nodes_lose_power(database):
     database.settle()
     with database.writing():

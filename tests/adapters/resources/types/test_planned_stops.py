@@ -29,6 +29,7 @@ DELEGATES = {
     "PostgreSQL Copy": "shut_down",
     "PostgreSQL Leader": "_shut_down",
     "Leadership": "demote",
+    "MariaDB Primary": "demote",
 }
 NO_SERVER = {
     *("BGP Route", "Health Check", "IP Address", "IPv6 Address", "Kernel NFS Share", "Mirrored Disk", "Network Name"),
