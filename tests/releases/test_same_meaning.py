@@ -183,6 +183,9 @@ def is_listed(release, line, old):
 def test_accepted_lines_keep_their_meaning(release, accepted):
     # The action follows from the options, and the name of a default action is internal.
     changed = [line for line, old, new in accepted if new and new | {"action": old["action"]} != old]
+    if release.version != "0.3.0":
+        # In 0.3.0, which made it an object, this word already turned the one before it into the name of a cluster.
+        changed = [line for line in changed if line[2:3] != ["mirror"]]
 
     assert {line[1] for line in changed} == (OBJECTS_SINCE_0_2_0 if release.version == "0.1.0" else set()), changed
 
@@ -197,7 +200,8 @@ def test_accepted_lines_do_not_become_linux_style_commands(accepted, typed):
     """A line that is refused now may be a Linux-style query, but never a change."""
     for words, _, new in accepted:
         line = typed.get(tuple(words))
-        if line and is_linux_style(line) and not has_slash_option(line):
+        # 'patch --force' keeps its meaning where a cluster has that name. Elsewhere it used to fail.
+        if line and words[1:2] != ["patch"] and is_linux_style(line) and not has_slash_option(line):
             assert (new is None or words[1:] == ["mirror", "list"]) and not is_change(line), line
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Final, cast
 
 from benchmarks.peers.placement.situation import PROMOTED, Placement
@@ -75,6 +76,10 @@ class Cluster:
         return ()
 
     check_config = value_problems
+
+    def view(self) -> SimpleNamespace:
+        """Return a live view without problems."""
+        return SimpleNamespace(type_problems=())
 
     def call_hook(self, _config: object, call: HookCall) -> Sequence[Answer]:
         return [Answer()] * len(call.resources)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
 
@@ -23,9 +23,9 @@ from clussvc.global_update.updates import (
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
-from clussvc.model.problems import Problem
 from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
+from clussvc.model.view import LiveView
 from clussvc.resources.hooks.problems import UNFINISHED
 from clussvc.resources.known_types import find_type
 
@@ -81,7 +81,7 @@ def with_whole_group_name(config: Config, one: Assigned) -> Assigned:
     return one
 
 
-def busy_provider_refusal(config: Config, group: Group, type_problems: Sequence[Problem]) -> Report | None:
+def busy_provider_refusal(config: Config, group: Group, view: Callable[[], LiveView]) -> Report | None:
     """Refuse a start that would also start a database that a restore, upgrade or adoption has stopped."""
     own = {each.id for resource in config.resources_of(group.id) for each in replicas_used_by(config, resource)}
     for provider in (each for each in all_firm_providers(config, group) if not is_wanted(config, each)):
@@ -94,7 +94,7 @@ def busy_provider_refusal(config: Config, group: Group, type_problems: Sequence[
         parents = (config.resources[each.instance_of or each.id] for each in resources)
         primaries = (primary for parent in parents for primary, _ in primary_resources_of(config, parent))
         groups = {provider.name, *(config.groups[primary.group].name for primary in primaries)}
-        problems = (one for one in type_problems if one.code == UNFINISHED and one.group in groups)
+        problems = (one for one in view().type_problems if one.code == UNFINISHED and one.group in groups)
         if problem := next(problems, None):
             message = f"Group {group.name!r} depends on {provider.name!r}, and would start it. {problem.summary}"
             return Report.of(problem.code, 5023, "{message}; finish or revert that first.", message=message)

@@ -145,7 +145,7 @@ class GroupHandler(Handler):
     @makes(api.group.online)
     def online(self, name: str, to: str | None = None) -> Update:
         group, node = self.group(name), self.node(to) if to else None
-        raise_if_refused(busy_provider_refusal(self.config, group, self.access.view().type_problems))
+        raise_if_refused(busy_provider_refusal(self.config, group, self.access.view))
         if group.parallel and node is not None:
             found = raise_if_refused(instances.instance_on(self.config, group, node))
             return updates.OnlineGroup(group=found.id)

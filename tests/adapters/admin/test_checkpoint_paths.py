@@ -7,13 +7,15 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.checks.checkpoint_paths import path_refusal
-from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.admin.server import AdminServer
-from clussvc.global_update.updates import SetResourceProperties
 from clussvc.model.config import Checkpoint
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
 from clussvc.resources.checkpoints import checkpoint_id
+from clussvc.resources.hooks.views import Change, ClusterView
+from clussvc.resources.type_info import declaration_of
+from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.admin.test_configuration import apply, cluster
 from tests.cli.fake_access import FakeAccess
 from tests.unit.groups import samples
@@ -59,13 +61,15 @@ def test_an_offline_resource_keeps_its_saved_checkpoint_when_encryption_changes(
 def test_the_mount_point_of_another_disk_is_refused_or_warned_of(
     owner: int, online: bool, refused: bool, warned: bool
 ) -> None:
-    mine = replace(samples.resource("A", "G", 1), type="Physical Disk", private={"MountPoint": "/srv/a"})
+    mine = replace(samples.resource("A", "G", 1), type="Physical Disk", private={"MountPoint": "/srv/b/"})
     other = replace(samples.resource("B", "G", owner), type="Physical Disk", private={"MountPoint": "/srv/b"})
-    config, remarks = samples.cluster(samples.group("G", 1), mine, replace(other, persistent_state=online)), []
+    config = samples.cluster(samples.group("G", 1), mine, replace(other, persistent_state=online))
+    types = {"physical disk": RegisteredType(declaration=declaration_of(PhysicalDisk.info))}
+    disk = ClusterView(replace(config, types=types)).resource(mine.name)
 
-    refusal = mistake_refusal(config, SetResourceProperties(resource="A", private={"MountPoint": "/srv/b/"}), remarks)
+    kinds = {verdict.kind for verdict in PhysicalDisk.check_change(Change(new=disk, old=disk, names=("MountPoint",)))}
 
-    assert (refused, warned) == (refusal is not None, bool(remarks))
+    assert (refused, warned) == ("refusal" in kinds, "warning" in kinds)
 
 
 @pytest.mark.parametrize(("level", "size"), [(1, 8), (2, 6)])

@@ -15,7 +15,8 @@ def test_a_line_that_the_grammar_accepts_keeps_its_meaning():
 
     assert sum(program.split(line).is_complete for line in accepted) > 300, "too few lines look like both syntaxes"
     assert sum(map(routing.is_linux_style, lines)) > 1_000
-    assert {routing.grammar_words(line) for line in accepted if routing.is_linux_style(line)} <= {("mirror", "list")}
+    taken = {routing.grammar_words(line) for line in accepted if routing.is_linux_style(line)}
+    assert {words for words in taken if words[0] != "patch"} <= {("mirror", "list")}  # Unless a cluster is named patch.
     assert [] == [line for line in accepted if routing.grammar_words(line) != words_for_grammar(line)]
 
 
