@@ -9,6 +9,7 @@ from tests.mariadb.support import FOLDER, MOUNT_POINT, NEEDS_MARIADB
 from tests.waiting import wait_until
 
 pytestmark = NEEDS_MARIADB
+WAITS = " WHERE state LIKE 'Waiting for semi-sync ACK%'"
 
 
 def wait_for_primary(database, *nodes):
@@ -57,6 +58,54 @@ def test_a_killed_primary_drops_what_no_replica_has_and_needs_no_clone(database)
         wait_for_primary(database, *replicas)
         writer.wait_for_commits()
     assert kept == database.kept(primary)
+
+
+def test_a_frozen_primary_is_replaced_before_a_query_times_out(database):
+    primary, *replicas = database.settle()
+    with database.writing():
+        database.signal_server(primary, signal.SIGSTOP)
+        wait_for_primary(database, *replicas)
+    database.wait_for_text("stopped by a signal", "events")
+
+
+def test_reset_master_fails_the_primary_over_and_its_data_are_cloned(database):
+    primary, acknowledger, _ = database.settle()
+    database.remove_kept(primary)
+    with database.writing():
+        database.run_sql(primary, "RESET MASTER")
+        wait_for_primary(database, acknowledger)
+    database.wait_for_text("RESET MASTER", "events")
+    assert database.kept(primary)
+    database.remove_kept(primary)
+
+
+def test_strict_mode_blocks_commits_until_a_replica_returns(database):
+    primary, *replicas = database.settle()
+    server_id = database.sql(primary, "SELECT @@server_id")
+    database.command("replica", "durability", "DB", "--strict")
+    with database.writing() as writer:
+        for node in replicas:
+            database.signal_server(node, signal.SIGSTOP)
+        database.wait_for_text("strict mode needs", "status")
+        count = len(writer.acknowledged())
+        database.wait_for_result(primary, "SELECT MAX(time) > 2 FROM information_schema.processlist" + WAITS, "1")
+        assert count == len(writer.acknowledged())
+        for node in replicas:
+            database.signal_server(node, signal.SIGCONT)
+    assert server_id == database.sql(primary, "SELECT @@server_id")
+    database.command("replica", "durability", "DB", "--no-strict", "--force")
+
+
+def test_asynchronous_mode_waits_for_no_replica_and_a_switchover_loses_nothing(database):
+    database.settle()
+    database.command("replica", "durability", "DB", "--async", "--force")
+    primary, *replicas = database.settle()
+    database.wait_for_result(primary, "SELECT @@rpl_semi_sync_master_enabled", "0")
+    with database.writing():
+        database.move(replicas[0])
+    assert "0" == database.sql(replicas[0], "SELECT @@rpl_semi_sync_master_enabled")
+    database.command("replica", "durability", "DB", "--all")
+    database.wait_for_result(replicas[0], "SELECT @@rpl_semi_sync_master_enabled", "1")
 
 
 def test_the_relay_log_is_applied_before_a_promotion(database):

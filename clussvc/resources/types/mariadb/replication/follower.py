@@ -164,7 +164,7 @@ class Follower:
         except OSError as error:
             self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error}"
             raise
-        return bool(ends) and History.parse(answer["history"]).contains(ends)
+        return bool(ends) and not layout.reset_mark.exists() and History.parse(answer["history"]).contains(ends)
 
     def _source(self, leader: Primary) -> Source:
         acknowledges = self._acknowledges

@@ -252,13 +252,19 @@ class LocalReplica:
             self._drain()
             follower.upstream.forget()
             follower.is_primary = True
-            if not server.history(server.control):
+            if self.layout.reset_mark.exists():
+                # Begin a new history, so that no replica takes its own for a part of it.
+                server.control.query("RESET MASTER")
+                server.control.query("SET GLOBAL gtid_slave_pos = ''")
+                self.layout.reset_mark.unlink()
+            if not server.logged(server.control):
                 # An empty history would be the ancestor of every database.
                 server.control.query("SET STATEMENT sql_log_bin = 1 FOR FLUSH PRIVILEGES")
             self.layout.primary_mark.touch()
             source = ReplicationSource(self._resource, server)
             source.set_rule(self._rule)
             self.source = source
+            source.watchdog.start()
             server.control.query("SET GLOBAL read_only = 0, tx_read_only = 0")
             self.schedule_events()
 

@@ -8,12 +8,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.plugin.replication import CommitRule, Observation, ReplicaConnection
-from clussvc.plugin.types import Resource
+from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.replication.progress import BinlogMeter, Progress
+from clussvc.resources.types.mariadb.replication.watchdog import WAITING, Watchdog
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.accounts import ACKNOWLEDGER_PREFIX
 from clussvc.resources.types.mariadb.server.gtid import History
+from clussvc.resources.types.mariadb.server.layout import sync_path
 from clussvc.resources.types.mariadb.server.process import Server
 
 ANSWER_WAIT_S: Final = 0.02
@@ -24,7 +26,6 @@ NEAR_BYTES: Final = 64 << 10
 STRANGER_CHECK_S: Final = 2.0
 _STATUS: Final = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master%'"
 _DUMPS: Final = "SELECT user FROM information_schema.processlist WHERE command IN ('Binlog Dump', 'Killed')"
-_WAITING: Final = "SELECT query_id FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'"
 
 
 @dataclass(slots=True, kw_only=True)
@@ -52,9 +53,13 @@ class ReplicationSource:
         self._acknowledging: set[str] = set()
         self._released = 0
         self._stranger_check_s = 0.0
+        self._logged = server.logged(self._sql)
+        self._confirmed: dict[str, int] = {}
+        self.watchdog = Watchdog(resource, server, self._awaited_progress)
 
     def close(self) -> None:
-        """End the channels of the replicas."""
+        """End the channels of the replicas, and the watchdog."""
+        self.watchdog.stop()
         with self._changed:
             self._is_over = True
             self._changed.notify_all()
@@ -95,7 +100,7 @@ class ReplicationSource:
     def observe(self) -> Observation:
         """Poll the server and the replicas' nodes."""
         written = self._meter.written()
-        position = self._server.history(self._sql).position
+        position = self._position()
         reports = self._collect()
         replicas = []
         for node, progress in reports.items():
@@ -112,9 +117,28 @@ class ReplicationSource:
                 acknowledges=node in self._acknowledging,
             )
             replicas.append(connection)
+            self._confirmed[node] = confirmed
         received = [reports[node].received for node in self.rule.replicas & reports.keys()]
         connecting = self._links.keys() - reports.keys()
         return Observation(written=written, replicas=replicas, connecting=connecting, has_rule=self._check(received))
+
+    def _position(self) -> History:
+        """Return the server's position. Fail it if its history was erased, because it then uses its GTIDs again."""
+        logged = self._server.logged(self._sql)
+        if not logged.contains(self._logged) and not self._is_over:
+            problem = "the primary's GTID history was erased, for example by RESET MASTER. Use PURGE BINARY LOGS"
+            try:
+                self._server.layout.reset_mark.touch()
+                sync_path(self._server.layout.data)
+            finally:
+                self._resource.failed(problem)
+                self._server.kill()
+            raise ClusterError("not-permitted", problem)
+        self._logged = logged
+        return logged.position
+
+    def _awaited_progress(self) -> dict[str, int] | None:
+        return {node: self._confirmed.get(node, 0) for node in self.rule.replicas} or None
 
     def _collect(self) -> dict[str, Progress]:
         with self._changed:
@@ -176,8 +200,8 @@ class ReplicationSource:
 
     def _release_received(self, received: list[History]) -> None:
         """End the wait of commits that the acknowledger has. It does not repeat an acknowledgement that was lost."""
-        waiting = self._sql.query(_WAITING)
-        position = self._server.history(self._sql).position
+        waiting = self._sql.query(WAITING)
+        position = self._position()
         if not any(history.contains(position) for history in received):
             return
         for row in waiting:

@@ -84,6 +84,11 @@ class Layout:
         return self.folder / "was-primary"
 
     @property
+    def reset_mark(self) -> Path:
+        """Exists if the history of the data was erased, so that their GTIDs must not be compared with others."""
+        return self.data / "clussvc-reset"
+
+    @property
     def forced_mark(self) -> Path:
         """Exists if the last promotion on this node was forced."""
         return self.folder / "was-forced"

@@ -8,6 +8,7 @@ import shutil
 import signal
 import threading
 from collections.abc import Callable
+from pathlib import Path
 from typing import Final
 
 from clussvc.plugin.types import ClusterError, Resource
@@ -89,6 +90,14 @@ class Server:
         """Whether the process exists."""
         return self.process.ended is None
 
+    @property
+    def is_frozen(self) -> bool:
+        """Whether a signal such as SIGSTOP has stopped the process."""
+        try:
+            return b"\nState:\tT" in Path(f"/proc/{self.process.pid}/status").read_bytes()
+        except OSError:
+            return False
+
     def answers(self) -> bool:
         """Return whether the crash recovery is over. A refusal of the cluster's login is an answer too."""
         try:
@@ -109,7 +118,7 @@ class Server:
             self.control.query("FLUSH LOCAL ENGINE LOGS")
             cloned.unlink()
             sync_path(self.layout.data)
-        elif not self.control.row(_HISTORY)["logged"]:
+        elif not self.logged(self.control):
             # Adopted or restored data have no binary log. The position in their tables is that of another life.
             self.control.query("SET GLOBAL gtid_slave_pos = ''")
         self.accounts.repair(self.layout)
@@ -125,6 +134,10 @@ class Server:
     def history(self, session: Session) -> History:
         """Return the transactions that the server has applied or written."""
         return History.parse(*session.row(_HISTORY).values())
+
+    def logged(self, session: Session) -> History:
+        """Return the history of the binary log alone."""
+        return History.parse(session.row(_HISTORY)["logged"])
 
     def shut_down(self) -> None:
         """Begin a clean shutdown."""
