@@ -68,6 +68,14 @@ def test_errant_transactions_are_kept_aside(database):
     database.remove_kept(acknowledger)
 
 
+def test_an_errant_transaction_under_load_does_not_replace_one_of_the_primary(database):
+    *_, spare = database.settle()
+    with database.writing():
+        database.sql(spare, f"{WRITABLE}; INSERT INTO shop.numbers VALUES (77)")
+        wait_until(lambda: database.kept(spare), "the data are set aside", limit_s=60)
+    database.remove_kept(spare)
+
+
 def test_a_replica_whose_binary_logs_were_purged_is_cloned(database):
     primary, _, spare = database.settle()
     group = replica_group(database, spare)

@@ -55,8 +55,8 @@ class Upstream:
         return self._source
 
     def ends(self) -> History:
-        """Return the newest applied and received transactions. A history that contains them has all its data."""
-        return self._server.history(self._sql).position | self._received
+        """Return the applied and received transactions of each server, because later ones can hide an errant one."""
+        return self._server.history(self._sql) | self._received
 
     def progress(self) -> Progress | None:
         """Query how far the replica has come. None if it does not replicate."""

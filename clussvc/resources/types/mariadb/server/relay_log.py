@@ -38,12 +38,12 @@ class Backlog:
 
 
 def find_backlog(data: Path, applied: History) -> Backlog | None:
-    """Return the complete transactions in the relay logs that follow ``applied``, if there are any."""
-    reached = {gtid.domain: gtid.sequence for gtid in applied.position.gtids}
+    """Return the complete transactions in the relay logs that ``applied`` lacks, if there are any."""
     start: tuple[str, int] | None = None
     last: dict[int, Gtid] = {}
     for gtid, file, offset in _transactions(data):
-        if gtid.sequence > reached.get(gtid.domain, -1):
+        # A write on the replica can have taken the same sequence number.
+        if not applied.contains(History((gtid,))):
             start = start or (file, offset)
             last[gtid.domain] = gtid
     if start is None:

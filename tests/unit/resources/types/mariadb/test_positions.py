@@ -89,3 +89,9 @@ def test_the_backlog_ends_with_the_last_complete_transaction(tmp_path, files, en
 
     expected = end and Backlog(file="relaylog.999999", offset=4 + len(FIRST), end=parse(end))
     assert expected == find_backlog(tmp_path, parse("0-7-1"))
+
+
+def test_the_backlog_has_a_transaction_whose_number_an_errant_one_has_taken(tmp_path):
+    (tmp_path / "relaylog.1").write_bytes(b"\xfebin" + FIRST + begin(2) + ROWS + XID + begin(3) + ROWS + XID)
+
+    assert 4 + len(FIRST) == find_backlog(tmp_path, parse("0-7-1,0-9-2")).offset
