@@ -5,6 +5,7 @@ from __future__ import annotations
 from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import all_firm_providers, colocated_dependents, is_wanted, named
 from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.refusals import replica_out_of_sync
 from clussvc.global_update.updates import Batch, OnlineGroup, Update
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
 from clussvc.groups.planning.constraints.outlook import Outlook
@@ -13,10 +14,14 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
+from clussvc.model.states import ResourceState
+from clussvc.resources.replicas.sync_set import keeps_up
 
 
 def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report | None:
     """Refuse a move after which the group could not start on the target, or without a target on any other node."""
+    if target is None and (refusal := _no_successor(config, group)) is not None:
+        return refusal
     if group.parallel or not needs_permission(config, group) or not is_wanted(config, group):
         return None
     outlook = Outlook(config)
@@ -43,6 +48,16 @@ def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report 
         remedy=remedy,
     )
     return Report(code="constraint-not-met", status=5071, message=message)
+
+
+def _no_successor(config: Config, group: Group) -> Report | None:
+    """Refuse to stop a running primary if no other replica keeps up."""
+    others = [node for node in config.nodes if node != group.owned]
+    for resource in config.resources_of(group.id):
+        is_primary = resource.in_step and resource.state is ResourceState.ONLINE
+        if is_primary and not any(keeps_up(config, resource, node) for node in others):
+            return replica_out_of_sync(group.name, "another node", "no other replica is in sync")
+    return None
 
 
 def online_on_node(config: Config, group: Group, node: NodeId) -> Update:

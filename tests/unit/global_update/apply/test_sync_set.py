@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from clussvc.admin.checks.constraints import move_refusal
 from clussvc.codec import decode_config, encode_config
 from clussvc.global_update.updates import (
     AssignGroup,
@@ -25,7 +26,7 @@ from clussvc.groups.planning.placement import choose_target
 from clussvc.model.ids import RequestId
 from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
 from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.model.states import MoveCause
+from clussvc.model.states import MoveCause, ResourceState
 from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
 from tests.unit.global_update.apply.test_resource_types import newest, refused
 from tests.unit.global_update.world import (
@@ -104,6 +105,17 @@ def test_late_update_is_refused(world, late):
 
 def test_sync_set_must_contain_the_primary(world):
     assert code(world, sync_set_update(term=1, nodes=(N2,))) == "bad-argument"
+
+
+def test_a_running_primary_is_not_moved_without_another_replica_in_sync(world):
+    def refusal():
+        online = replace(world.resource(APP), state=ResourceState.ONLINE)
+        config = replace(world.config, resources={**world.config.resources, APP: online})
+        return move_refusal(config, config.groups[SQL], None)
+
+    assert refusal() is None
+    world.do(sync_set_update(term=1, nodes=(N1,)))
+    assert "no other replica is in sync" in refusal().message
 
 
 def test_only_an_in_sync_node_gets_the_group(world):
