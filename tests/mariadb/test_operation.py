@@ -104,12 +104,20 @@ def test_a_broken_sql_thread_is_reported_and_its_node_is_not_promoted(database):
 
 def test_settings_are_checked_and_applied_live(database):
     primary, *_ = nodes = database.settle()
-    for setting, complaint in [("max_conections=5", "unknown variable"), ("sync_binlog=0", "could lose commits")]:
+    for setting, complaint in [
+        ("max_conections=5", "unknown variable"),
+        ("sync_binlog=0", "could lose commits"),
+        ("require_secure_transport=ON", "set ssl_cert"),
+        ("innodb_page_size=8k", "must match the existing data"),
+        ("tmpdir=/nope", "is no directory"),
+        ("innodb_buffer_pool_size=900T", "exceeds the node's memory"),
+    ]:
         refused = primary.cluster("resource", "set", "DB Replica", f"Settings={','.join(SMALL)},{setting}")
         assert refused.returncode
         assert complaint in refused.stderr
 
-    database.set_settings("max_allowed_packet=32M", "sql_mode=ANSI_QUOTES,NO_ZERO_DATE", "back_log=99")
+    answer = database.set_settings("max_allowed_packet=32M", "sql_mode=ANSI_QUOTES,NO_ZERO_DATE", "back_log=99")
+    assert "without a restart" not in answer
     for node in nodes:
         database.wait_for_result(node, "SELECT @@max_allowed_packet, @@sql_mode", "33554432\tANSI_QUOTES,NO_ZERO_DATE")
     database.wait_for_text("a restart is needed for back_log", "status")

@@ -130,19 +130,32 @@ class MariaDBReplica(ReplicaType):
 
     @classmethod
     def check_change(cls, change: Change) -> Iterable[Verdict]:
-        """Refuse the type below the functional level that it needs, and outside a parallel group."""
+        """Refuse the type below the functional level that it needs, outside a parallel group, and harmful settings."""
         if change.new.cluster.level < 3:
             yield Verdict.needs_level("Folder", 3, "replicated MariaDB")
         elif change.new.group and not change.new.parallel:
             yield Verdict.refusal(
                 "Folder", "a MariaDB Replica belongs in a parallel group; use the template mariadb-ha"
             )
+        for conflict in settings.conflicts(Layout.of(change.new.values)):
+            yield Verdict.refusal("Settings", conflict)
+        if change.old is None or not change.old.online or "Settings" not in change.changed:
+            return
+        old, new = settings.parse(change.old.items("Settings")), settings.parse(change.new.items("Settings"))
+        for name in settings.FIXED_AT_CREATION:
+            if old.get(name) != new.get(name):
+                remedy = "keep its value, or load a dump into a new database"
+                yield Verdict.refusal("Settings", f"{name} must match the existing data; {remedy}")
+        if change.changed == ["Settings"]:
+            yield Verdict.effect("Dynamic variables apply now. For the others, status will ask for a restart.")
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Check Settings with the server's own parser."""
+        """Check Settings with the server's own parser, and against this node."""
         layout = Layout.of(values)
-        return settings.check_with_server(layout, trial) if layout.settings else ()
+        if not layout.settings:
+            return ()
+        return settings.host_problems(layout) or settings.check_with_server(layout, trial)
 
     @classmethod
     def claims(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -257,6 +270,8 @@ class MariaDBReplica(ReplicaType):
         """Check that the server runs. A primary that another node can replace must also be able to write."""
         local = self._local
         source, folder = local.source, local.layout.folder
+        if not local.is_restarting and not local.layout.data.is_dir() and not local.is_cloning:
+            raise ClusterError("no-data", f"the data directory {local.layout.data} has disappeared")
         if source is not None and source.rule.replicas:
             if self._probe.is_stalled():
                 raise ClusterError(

@@ -11,7 +11,7 @@ from typing import Any, Final
 from clussvc.plugin.replication import Primary, is_in_sync
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.replication.channel import IDLE_TIMEOUT_S, Channel
-from clussvc.resources.types.mariadb.replication.upstream import Source, Upstream
+from clussvc.resources.types.mariadb.replication.upstream import NOT_CONNECTED, Source, Upstream
 from clussvc.resources.types.mariadb.server import events, settings
 from clussvc.resources.types.mariadb.server.accounts import STREAMER, acknowledger
 from clussvc.resources.types.mariadb.server.gtid import History
@@ -61,6 +61,8 @@ class Follower:
         """The primary whose history contained this server's, and what this server had written itself by then."""
         self._is_awaited = True
         self._problem = ""
+        self._error = ""
+        """Why the last step has failed."""
         self._events: list[str] | None = None
         self._applied_events: tuple[list[str] | None, History] = None, History()
         self._channel: Channel | None = None
@@ -96,7 +98,8 @@ class Follower:
 
     def problem(self) -> str:
         """Return why the replica does not replicate, or ""."""
-        return self._problem or self.upstream.problem()
+        problem = self._problem or self.upstream.problem()
+        return f"{problem}: {self._error}" if problem == NOT_CONNECTED and self._error else problem
 
     @property
     def _may_act(self) -> bool:
@@ -108,7 +111,7 @@ class Follower:
         return address if (leader.node, address) in self._resource.peer_addresses else leader.address
 
     def _run(self) -> None:
-        pause_s, last_error = 0.0, ""
+        pause_s = 0.0
         while not self._stopping.is_set():
             self._wake.wait(pause_s)
             self._wake.clear()
@@ -116,12 +119,12 @@ class Follower:
             try:
                 if self._may_act and not self._stopping.is_set() and not self._step():
                     pause_s = RETRY_S
-                last_error = ""
+                self._error = ""
             except Exception as error:  # noqa: BLE001 -- without this thread, the replica would never follow again
                 text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
-                if text != last_error and self._may_act:
+                if text != self._error and self._may_act:
                     self._resource.log_warning(f"following the primary: {text}")
-                last_error = text
+                self._error = text
 
     def _step(self) -> bool:
         """Bring the replication closer to what is wanted. Return False if there is more to do."""

@@ -24,6 +24,7 @@ RETRY_S: Final = 2.0
 BINLOG_UNAVAILABLE: Final = 1236
 LAG_S_MAX: Final = 10
 """A move to a replica that needs longer to apply its relay log is refused."""
+NOT_CONNECTED: Final = "it is not connected to the primary"
 _ACKS: Final = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_slave_status'"
 _FILTERS: Final = ("Do_DB", "Ignore_DB", "Do_Table", "Ignore_Table", "Wild_Do_Table", "Wild_Ignore_Table")
 
@@ -94,7 +95,7 @@ class Upstream:
                 return f"it applies transactions more than {LAG_S_MAX} s late"
             if status["Slave_IO_Running"] == "Yes":
                 return ""
-        return "it is not connected to the primary"
+        return NOT_CONNECTED
 
     def apply_error(self) -> str:
         """Query why the SQL thread has failed; "" if it has not."""

@@ -40,8 +40,8 @@ def create_database(resource: Resource, layout: Layout) -> None:
     """Create an empty database. An interruption leaves no data directory."""
     shutil.rmtree(layout.incoming, ignore_errors=True)
     layout.make_directory(layout.incoming)
-    fixed_at_creation = ("innodb_page_size", "innodb_data_file_path", "lower_case_table_names")
-    options = [f"--{name}={value}" for name, value in settings.wanted(layout).items() if name in fixed_at_creation]
+    wanted = settings.wanted(layout)
+    options = [f"--{name}={wanted[name]}" for name in settings.FIXED_AT_CREATION if name in wanted]
     words = [layout.program("mariadb-install-db"), "--no-defaults", f"--datadir={layout.incoming}", *options]
     words += ["--skip-test-db", "--skip-name-resolve", f"--auth-root-socket-user={layout.user}"]
     done = resource.run(words, user=layout.user, limit_ms=150_000)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable, Mapping
 from typing import Final
@@ -40,6 +41,7 @@ DEFAULTS: Final[Mapping[str, str]] = {
     "max_connect_errors": "4294967295",
 }
 """Settings may override these."""
+FIXED_AT_CREATION: Final = ("innodb_page_size", "innodb_data_file_path", "lower_case_table_names")
 
 _REFUSED: Final[Mapping[str, str]] = {
     " ".join([*GUARDED, "sync_relay_log"]): "a failover could lose commits with another value",
@@ -47,9 +49,8 @@ _REFUSED: Final[Mapping[str, str]] = {
     " transaction_read_only tx_read_only log_bin log_bin_index log_basename log_slave_updates relay_log relay_log_index"
     " relay_log_info_file relay_log_purge relay_log_recovery master_info_file init_file init_slave gtid_domain_id"
     " rpl_semi_sync_slave_kill_conn_timeout binlog_storage_engine": "the cluster manages the replication",
-    "datadir socket pid_file port user chroot skip_networking bind_address log_error": (
-        "it follows from the properties Folder, Port and User"
-    ),
+    "datadir socket pid_file port user chroot log_error": "it follows from the properties Folder, Port and User",
+    "skip_networking bind_address": "the server must listen on its node's addresses and on the floating one",
     "innodb_data_home_dir innodb_log_group_home_dir innodb_undo_directory aria_log_dir_path": (
         "all data must be in Folder, so that they can be cloned and kept together"
     ),
@@ -114,6 +115,25 @@ def problems(settings: Iterable[str]) -> list[str]:
             sentences.append(f"Settings has {setting!r}; write NAME=VALUE on one line, such as max_connections=500")
         elif reason := refusal(name, value):
             sentences.append(f"Settings must not set {name}, because {reason}. Remove it")
+    return sentences
+
+
+def conflicts(layout: Layout) -> list[str]:
+    """Return a clause for each setting that needs another one."""
+    chosen = parse(layout.settings)
+    if is_on(chosen.get("require_secure_transport", "")) and not chosen.get("ssl_cert"):
+        return ["require_secure_transport would lock out the replicas; set ssl_cert and ssl_key too"]
+    return []
+
+
+def host_problems(layout: Layout) -> list[str]:
+    """Return a sentence for each setting that the parser accepts, but with which no server starts on this node."""
+    chosen = parse(layout.settings)
+    absent = [path for path in chosen.get("tmpdir", "").split(":") if path and not os.path.isdir(path)]
+    sentences = [f"Settings has tmpdir={path}, which is no directory; create it on every node" for path in absent]
+    pool = _SIZE.fullmatch(chosen.get("innodb_buffer_pool_size", ""))
+    if pool and _bytes(pool) > os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"):
+        sentences.append(f"Settings has innodb_buffer_pool_size={pool[0]}, which exceeds the node's memory; lower it")
     return sentences
 
 
@@ -192,6 +212,10 @@ def _sql_value(session: Session, name: str, text: str) -> int | float | str:
     size = _SIZE.fullmatch(text)
     if size is None or kind == "VARCHAR":
         return text
+    return _bytes(size)
+
+
+def _bytes(size: re.Match[str]) -> int:
     return int(size[1]) << 10 * " kmgt".index(size[2].lower() or " ")
 
 
