@@ -152,6 +152,7 @@ nav:
           - plugins/index.md
           - plugins/declarations.md
           - plugins/commands.md
+          - plugins/templates.md
           - plugins/checks.md
           - plugins/replication.md
           - plugins/testing.md

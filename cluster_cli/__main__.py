@@ -11,9 +11,10 @@ def start() -> None:
     """Run the command line. The cluster.exe syntax needs click only if an argument starts with a dash."""
     gc.set_threshold(LOADING_OBJECTS)
     args = tuple(sys.argv[1:])
-    try:
-        from cluster_cli import routing, streams
+    from clussvc.model.errors import ClusterError
+    from cluster_cli import routing, streams
 
+    try:
         streams.prepare()
         with streams.full_disk_reported():
             if routing.is_linux_style(args):
@@ -23,6 +24,9 @@ def start() -> None:
             from cluster_cli.main import main
 
             main()
+    except ClusterError as error:  # The commands of a plug-in are loaded while a line is being parsed.
+        streams.print_error(f"Error: {error.message}")
+        sys.exit(1)
     finally:
         gc.freeze()  # The final garbage collection would take a tenth of a short command's run time.
 

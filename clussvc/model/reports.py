@@ -163,13 +163,20 @@ def type_missing(group: str, node: str, resource: str, type_name: str) -> Report
         "type-missing",
         5071,
         "Group {group!r} cannot run on {node}: the type {type_name} of resource {resource!r} is not installed there."
-        " Install the package that provides it, and restart the cluster service of that node.",
+        " Install the package that provides it.",
         "type-missing",
         group=group,
         node=node,
         type_name=type_name,
         resource=resource,
     )
+
+
+def type_unusable(group: str, node: str, type_name: str, reason: str, remedy: str) -> Report:
+    """A resource type that the group needs is installed on the node, but cannot be used there."""
+    template = "Group {group!r} cannot run on {node}: the type {type_name} {reason}. On that node, {remedy}."
+    message = Message(template, group=group, node=node, type_name=type_name, reason=reason, remedy=remedy)
+    return Report(code="type-missing", status=5071, message=message)
 
 
 def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bool = False) -> Report:

@@ -21,6 +21,7 @@ from clussvc.resources.types.manifests import BUILT_IN, Manifest
 
 ENTRY_POINT_GROUP: Final = "clussvc.plugins"
 BROKEN: Final = "plugin-broken"
+_BROKEN_HELP: Final = "This plug-in is broken. Run it to see why."
 _WORD: Final = r"[a-z][a-z0-9-]{0,29}"
 _KEYS: Final = {"help": str, "types": list, "object": str, "api_version": int}
 
@@ -35,8 +36,17 @@ def installed(*, fresh: bool = False) -> tuple[Manifest, ...]:
         for word, package in _entry_points():
             if word not in by_word and re.fullmatch(_WORD, word):
                 by_word[word] = _manifest(word, package, {*MODULES, *(other.object for other in by_word.values())})
+            elif word in by_word and not by_word[word].is_built_in and by_word[word].package != package:
+                problem = f"has the same word in {by_word[word].package} as the package {package} has"
+                by_word[word] = by_word[word]._replace(help=_BROKEN_HELP, problem=problem)
         _installed = tuple(sorted(set(by_word.values()) - set(BUILT_IN)))
     return _installed
+
+
+def ignored() -> list[tuple[str, str]]:
+    """Return the words and packages that are left out, because the word is invalid or that of a built-in package."""
+    taken = {manifest.word for manifest in BUILT_IN}
+    return [(word, package) for word, package in _entry_points() if word in taken or not re.fullmatch(_WORD, word)]
 
 
 def manifests(*, fresh: bool = False) -> tuple[Manifest, ...]:
@@ -87,7 +97,7 @@ def _manifest(word: str, package: str, taken_objects: Collection[str]) -> Manife
         content = tomllib.loads((directory / "manifest.toml").read_text(encoding="utf-8"))
         _check(content, taken_objects)
     except (OSError, ValueError, ImportError) as error:
-        return Manifest(word, package, "This plug-in is broken.", (), problem=f"has no usable manifest.toml: {error}")
+        return Manifest(word, package, _BROKEN_HELP, (), problem=f"has no usable manifest.toml: {error}")
     summary = " ".join("".join(filter(str.isprintable, part)) for part in content["help"].split())
     return Manifest(word, package, summary, tuple(content["types"]), content.get("object", ""), str(directory))
 

@@ -18,6 +18,7 @@ from types import ModuleType
 from typing import Final, Generic, TypeVar
 
 from clussvc.operations.cluster import Cancelled, Interrupted
+from clussvc.operations.jobs import jobs_of
 from clussvc.packages.discovery import broken
 from clussvc.resources.types.manifests import Manifest
 
@@ -49,7 +50,7 @@ class _Call(threading.Thread, Generic[T]):
         self.error: BaseException | None = None
 
     def run(self) -> None:
-        with contextlib.suppress(_GivenUp):
+        with contextlib.suppress(_GivenUp), jobs_of(self._manifest.word):
             try:
                 self._result = self._function()
             except (Exception, Cancelled, Interrupted) as error:  # noqa: BLE001 -- raised again in the caller
@@ -89,27 +90,38 @@ def load(manifest: Manifest, module: str, *, wait_s: float | None = None) -> Mod
     return attempt.outcome()
 
 
-def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:
-    argv = [sys.executable, "-m", "clussvc.service.import_trial_main", module]
+def try_import(module: str, *arguments: str) -> str:
+    """Import a module in another process, and call its ``check`` if there are arguments. Returns the error, or ""."""
+    argv = [sys.executable, "-m", "clussvc.service.import_trial_main", module, *arguments]
     try:
         trial = subprocess.run(
             argv, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=IMPORT_LIMIT_S, check=False
         )
-        if trial.returncode == 0 and trial.stdout.endswith(module):
+    except subprocess.TimeoutExpired:
+        return f"it took longer than {IMPORT_LIMIT_S:g} s to load"
+    except OSError as error:
+        return str(error)
+    if trial.returncode == 0 and trial.stdout.endswith(module):
+        return ""
+    return trial.stderr.strip().rpartition("\n")[2][:500] or f"the process exited with status {trial.returncode}"
+
+
+def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:
+    problem = try_import(module)
+    if not problem:
+        try:
             importlib.invalidate_caches()
             return importlib.import_module(module)
-        problem = trial.stderr.strip().rpartition("\n")[2] or f"the process exited with status {trial.returncode}"
-    except subprocess.TimeoutExpired:
-        problem = f"it took longer than {IMPORT_LIMIT_S:g} s"
-    except Exception as error:  # noqa: BLE001 -- a package may do anything when it is imported
-        problem = f"{type(error).__name__}: {error}"
+        except Exception as error:  # noqa: BLE001 -- a package may do anything when it is imported
+            problem = f"{type(error).__name__}: {error}"
     raise broken(manifest, f"cannot import {module}: {problem}")
 
 
 def call(manifest: Manifest | None, function: Callable[[], T], *, limit_s: float | None = None) -> T:
     """Call code of a package, or our own if there is no manifest. Raises what the code raises, or ClusterError."""
     if manifest is None or manifest.is_built_in:
-        return function()
+        with jobs_of(""):
+            return function()
     limit_s = limit_s or SILENCE_LIMIT_S
     running = _Call(manifest, function)
     with _lock:

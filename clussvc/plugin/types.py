@@ -26,6 +26,7 @@ from clussvc.resources.types.base import (
 )
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.quorum import OwnedElsewhere, QuorumType
 
 __all__ = [
     "ADDRESS_KIND",
@@ -46,10 +47,12 @@ __all__ = [
     "HostServer",
     "NodeView",
     "OpenPort",
+    "OwnedElsewhere",
     "Process",
     "PropertyInfo",
     "PropertyValue",
     "Provider",
+    "QuorumType",
     "Remark",
     "Resource",
     "ResourceProblem",

@@ -257,7 +257,9 @@ class MonitorSession:
             return None
         resources = config.resources if config is not None else {}
         culprit = resources.get(report.culprit) if report.culprit else None
-        at_work = f" while {culprit.name!r} was running an entry point" if culprit is not None else ""
+        busy = [culprit] if culprit else [resources[key] for key in report.running if key in resources]
+        names = " or ".join(repr(resource.name) for resource in busy)
+        at_work = f" while {names} was running an entry point" if busy else ""
         reason = f"{describe_monitor(name, config)} exited: {report.why}{at_work}"
         self._pool.handle_died(name, reason, now_ms)
         harmful = [resources[each] for each in self._pool.isolate(name, report, now_ms) if each in resources]

@@ -30,6 +30,7 @@ from clussvc.model.config import Resource
 from clussvc.model.monitor_messages import DRAINED_DETAIL, ResourceReported
 from clussvc.model.resources.failures import CRASH_LOOP, RESTART_DUE, WAITING_FOR, root_cause
 from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.model.user_input.phrases import shortened
 from clussvc.resources import check_policy, restart_policy
 from clussvc.resources.alternatives import IDLE_DETAIL
 from clussvc.resources.restart_policy import RestartBackoff, RestartVerdict
@@ -230,7 +231,7 @@ class LocalResource:
                 self.online_since_ms = now_ms
                 self._end_check_failure()
             case ResourceState.ONLINE_PENDING if self.state is ResourceState.ONLINE_PENDING:
-                self.detail = report.detail[:DETAIL_LENGTH_MAX]
+                self.detail = shortened(report.detail, DETAIL_LENGTH_MAX)
             case ResourceState.OFFLINE_PENDING if self.state is report.state and report.detail == DRAINED_DETAIL:
                 self.detail = report.detail
             case ResourceState.OFFLINE:
@@ -279,7 +280,7 @@ class LocalResource:
         is_check: bool = False,
     ) -> None:
         """Record a failure and apply the restart policy, or that of checks."""
-        detail = detail[:DETAIL_LENGTH_MAX]
+        detail = shortened(detail, DETAIL_LENGTH_MAX)
         was_online = self.state is ResourceState.ONLINE
         self.start_reason = StateChangeReason.RESTART
         self.streak.fail(now_ms, online_ms=now_ms - self.online_since_ms if was_online else None)
@@ -357,11 +358,11 @@ class LocalResource:
     def restart_after_ignored_failure(self, detail: str) -> None:
         """Terminate and restart a resource that has failed in maintenance mode. This is not counted as a failure."""
         if self.state is ResourceState.ONLINE:
-            self.state, self.detail, self.dirty = ResourceState.FAILED, detail[:DETAIL_LENGTH_MAX], True
+            self.state, self.detail, self.dirty = ResourceState.FAILED, shortened(detail, DETAIL_LENGTH_MAX), True
 
     def termination_failed(self, detail: str, now_ms: int) -> None:
         """Record a stop failure. The resource counts as running, and termination is retried."""
-        detail = detail[:DETAIL_LENGTH_MAX]
+        detail = shortened(detail, DETAIL_LENGTH_MAX)
         if detail != self.detail:
             because = (
                 f"termination is retried every {TERMINATE_RETRY_MS // 1000} s, and its group stays on this node until "

@@ -73,7 +73,12 @@ class Command(NamedTuple):
     def call(self, session: Session, values: Mapping[str, Any]) -> Screen:
         """Run the function with the converted values of the parameters that were given."""
         used = (parameter for parameter in self.parameters if parameter.name != IGNORED)
-        return self.function(session, **{one.name: values.get(one.name, one.absent) for one in used})
+        arguments = {one.name: values.get(one.name, one.absent) for one in used}
+        if self.path[0] in SUBJECTS:
+            return self.function(session, **arguments)
+        from cluster_cli.package_commands import call_installed
+
+        return call_installed(self, session, arguments)
 
 
 _PARAMETERS: Final[dict[Callable[..., Screen], list[Parameter]]] = {}

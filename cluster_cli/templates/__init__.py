@@ -4,8 +4,8 @@ An example is ``cluster group SQL /create /template:postgresql address=... disk=
 
 A template is a TOML file in this directory, in ``templates/`` of a package, or in ``/etc/clussvc/templates`` on the
 machine where the command runs; the last override others with the same name. It declares the values that it takes and
-the resources to create from them. ``application.toml`` documents the format. This module does not contact the cluster;
-its result is a list of changes, which are made atomically.
+the resources to create from them. docs/plugins/templates.md has the format. This module does not contact the
+cluster; its result is a list of changes, which are made atomically.
 """
 
 from __future__ import annotations
@@ -241,7 +241,7 @@ def find(name: str) -> Template:
     """Return the template with that name. Raises CommandFailed."""
     paths = _paths()
     if name.casefold() not in paths:
-        listed = ", ".join(paths)
+        listed = ", ".join(paths) + "".join(f". {fault}" for fault in _package_faults())
         raise CommandFailed(
             87,
             f"There is no template {name!r}; the templates are: {listed}. You can add your own in {ADDED}.",
@@ -252,6 +252,8 @@ def find(name: str) -> Template:
 
 def all_templates(skipped: Callable[[str], None] = lambda _: None) -> Iterator[Template]:
     """Yield all templates, sorted by name. ``skipped`` gets the error of each broken template of a package."""
+    for fault in _package_faults():
+        skipped(f"{fault}.")
     for _, path in sorted(_paths().items()):
         try:
             yield _read(path)
@@ -264,6 +266,21 @@ def all_templates(skipped: Callable[[str], None] = lambda _: None) -> Iterator[T
 def current_templates(skipped: Callable[[str], None] = lambda _: None) -> list[Template]:
     """Return the templates to offer: all except those that another has replaced."""
     return [template for template in all_templates(skipped) if not template.replaced_by]
+
+
+def check_directory(directory: Path) -> None:
+    """Raise CommandFailed if one of a package's templates is broken, or has the name of another package's."""
+    paths = _paths()
+    for path in sorted(directory.glob("*.toml")):
+        used = paths[path.stem.casefold()]
+        if used.parent not in (directory, ADDED):
+            raise CommandFailed(1, f"The template {path} is hidden by {used}.", "bad-template")
+        _read(path)
+
+
+def _package_faults() -> list[str]:
+    broken = (manifest for manifest in manifests() if manifest.problem)
+    return [f"The templates of the plug-in {one.word!r} are left out: it {one.problem}" for one in broken]
 
 
 def _package_directories() -> list[Path]:

@@ -58,6 +58,13 @@ _VERB_FIRST: Final = ("group", "resource", "node", "network", "fence", "type", "
 """The subjects that may also follow their verb, as in ``cluster describe node NODE1``."""
 
 
+def is_reserved(word: str) -> bool:
+    """Return whether a first word has a built-in meaning, so that no package can use it."""
+    return any(
+        word in words for words in (SUBJECTS, OBJECT_KEYWORDS, _SUBJECTS, _FIRST_WORDS, ("logs", "start", "stop"))
+    )
+
+
 def expand(words: Sequence[str]) -> tuple[str, ...]:
     """Return a command line with the command's own words."""
     first, second = (*words, "", "")[:2]

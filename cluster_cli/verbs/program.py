@@ -18,6 +18,7 @@ from cluster_cli.commands.declaration import commands_of
 from cluster_cli.output import render
 from cluster_cli.session import UsageError
 from cluster_cli.verbs import aliases
+from cluster_cli.verbs.aliases import is_reserved
 from cluster_cli.verbs.errors import ExitCode, print_failure
 from cluster_cli.verbs.parser import Parser
 
@@ -49,7 +50,8 @@ class _Root(click.Group):
         return top_command(cmd_name)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for title, subjects in {**SECTIONS, "Plug-ins": installed_subjects()}.items():
+        offered = {word: subject for word, subject in installed_subjects().items() if not is_reserved(word)}
+        for title, subjects in {**SECTIONS, "Plug-ins": offered}.items():
             if not subjects:
                 continue
             with formatter.section(title):

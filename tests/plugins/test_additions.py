@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -23,7 +24,9 @@ from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.jobs import run_job
 from clussvc.packages import discovery, guard
 from clussvc.plugin.metrics import counter, gauge, publish_metrics
+from clussvc.resources.sdk.figures import local_metrics
 from clussvc.service.queries.jobs import answer_job
+from clussvc.service.resource_types.package_check import package_problems
 from cluster_cli import completion
 from cluster_cli.http_api import openapi
 from tests.cli.console_server.test_commands import Page
@@ -140,9 +143,7 @@ def test_published_metrics_and_cards_reach_prometheus_and_the_console(cluster, j
     assert not [sample for sample in series() if "journal" in sample.name]
 
 
-@pytest.mark.parametrize(
-    ("name", "labels"), [("a b", {}), ("a_total", {}), ("a", {"node": "x"}), ("a", {"b": "\ud800"})]
-)
+@pytest.mark.parametrize(("name", "labels"), [("a b", {}), ("a_total", {}), ("a", {"node": "x"})])
 def test_a_sample_that_would_spoil_the_scrape_is_refused(name, labels):
     with pytest.raises(ValueError):
         gauge(name, "", 1, **labels)
@@ -275,3 +276,74 @@ def test_only_a_check_can_name_a_type_in_place_of_a_resource(cluster):
     with pytest.raises(Failed) as refused:
         run_job(admin, "Journal", "trim", node="NODE1", keep=0)
     assert "resource-not-found" == refused.value.code
+
+
+@pytest.mark.usefixtures("_no_trials")
+def test_a_package_leaves_other_resources_alone(cluster):
+    cluster.command("cluster group create WEB --template application address=192.0.2.50/24 program=/bin/true")
+    admin = acting_as(cluster, Role.ADMINISTRATOR)
+    refusal = "The plug-in 'journal' does not apply to resource 'WEB Program'"
+
+    assert refusal in cluster.command("cluster journal trim 'WEB Program' --keep 1 --dry-run").output
+    with pytest.raises(Failed, match=refusal):
+        admin.call(Query("Journal", "lines", ("WEB Program",), {}))
+    with served_api(cluster) as server:
+        answer = server.with_token("operator").post("journal/trim", {"resource": "WEB Program"})
+    assert "plugin-does-not-apply" == answer.error[1]
+    assert [] == json.loads(cluster.command("cluster operation list -o json").stdout)
+
+
+def test_a_job_is_looked_up_in_the_package_of_its_caller(cluster):
+    other = discovery.manifest_of("journal")._replace(word="other")
+
+    with pytest.raises(Failed, match="'other'"):
+        guard.call(other, lambda: run_job(acting_as(cluster, Role.ADMINISTRATOR), NAME, "inspect"))
+
+
+def test_an_exception_in_a_command_names_the_package(cluster, package):
+    edit(package / "commands.py", "session.call(requests.lines(resource))\n", "1 / 0\n")
+
+    assert "The plug-in 'journal' raised ZeroDivisionError" in cluster.command(COMMANDS[2]).output
+
+
+def test_the_installed_command_reports_a_broken_package_in_one_line(package):
+    (package / "manifest.toml").write_text("types = [")
+
+    done = subprocess.run([sys.executable, "-m", "cluster_cli", "journal", "lines", "X"], capture_output=True)
+
+    assert done.stderr.startswith(b"Error: The plug-in 'journal'") and done.stderr.count(b"\n") == 1
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "cause"),
+    [
+        ("manifest.toml", "types = [", "manifest.toml"),
+        ("commands.py", "raise SystemExit(0)", "cannot import clussvc_journal.commands"),
+        ("templates/journal.toml", "description = ", "journal.toml cannot be used"),
+        ("templates/application.toml", "", "application.toml is hidden"),
+        ("../other-1.dist-info/entry_points.txt", "[clussvc.plugins]\njournal = other", "as the package other"),
+        ("../other-1.dist-info/entry_points.txt", "[clussvc.plugins]\nMy_Word = other", "'My_Word'"),
+        ("../other-1.dist-info/entry_points.txt", "[clussvc.plugins]\nres = clussvc_journal", "'res'"),
+    ],
+)
+def test_status_and_validation_report_a_broken_part(cluster, package, monkeypatch, name, text, cause):
+    monkeypatch.setattr(guard, "IMPORT_LIMIT_S", 60)
+    (package / name).parent.mkdir(exist_ok=True)
+    (package / name).write_text(text)
+
+    (problem,) = package_problems("NODE1")
+
+    view = replace(cluster.view(), type_problems=(problem,))
+    monkeypatch.setattr(cluster, "view", lambda: view)
+    for line in ("cluster status", "cluster validate"):
+        assert cause in " ".join(cluster.command(line).output.split())
+
+
+@pytest.mark.parametrize("value", [float("nan"), float("inf"), None, "n/a", 10**400])
+def test_a_bad_value_is_left_out(tmp_path, value):
+    resource = SimpleNamespace(id="r", run_folder=tmp_path / "monitor")
+
+    publish_metrics(resource, [gauge("bad", "", value), gauge("good", "", 1, file="\ud800")])
+    publish_metrics(resource, [gauge("many", "", 1, number=number) for number in range(2000)])
+
+    assert ["good"] == [sample.name for sample in local_metrics(tmp_path)["r"]]

@@ -108,8 +108,14 @@ def _verdicts(
     call = HookCall(hook="check_change", resources=(resource,), names=names, remarks=remarks, needs_restart=restarts)
     (answer,) = access.call_hook(config, call)
     if answer.error:
-        notes.append(f"The change of resource {resource.name!r} was not checked by its type: {answer.error}.")
+        _note_unchecked(notes, resource, answer.error)
     return answer.verdicts
+
+
+def _note_unchecked(notes: list[str], resource: Resource, reason: str) -> None:
+    note = f"The change of resource {resource.name!r} was not checked by its type: {reason}."
+    if note not in notes:
+        notes.append(note)
 
 
 def _as_report(resource: Resource, refusal: Verdict) -> Report:
@@ -131,7 +137,7 @@ def _objection(
     try:
         problems = access.value_problems(info.name, complete_private(info, resource.private))
     except ClusterError as error:
-        notes.append(f"The values of {owner} were not checked by their type: {error.message}.")
+        _note_unchecked(notes, resource, error.message)
         return None, {}
     problems, remarks = split_remarks(problems or _server_problems(access, config, resource, names, notes))
     if not problems:

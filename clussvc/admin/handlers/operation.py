@@ -25,10 +25,12 @@ from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, R, Start, StartType, plain
 from clussvc.global_update.apply.operations import operation_not_found
 from clussvc.global_update.updates import CancelOperation, StartOperation, Update
+from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
-from clussvc.model.operations import OPERATIONS_LEVEL, Operation, find_operation
+from clussvc.model.operations import OPERATIONS_LEVEL, Lock, Operation, find_operation
 from clussvc.model.reports import Report, needs_level
 from clussvc.operations.rows import operation_row, required_role
+from clussvc.resources.types.manifests import Manifest
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationPreview, OperationRow
@@ -134,7 +136,30 @@ def _planned(handler: Handler, declared: StartType[Any], arguments: Plain, plan:
     manifest = load_kind(declared.name, handler.kinds)
     may_start = handler.caller.role is not None and handler.caller.role >= declared.role
     connection = HandlerConnection(handler.access, handler.caller, handler.kinds, runs_jobs=may_start)
+    groups: list[str] = []
+
+    def lock(wanted: Lock) -> None:
+        if wanted.kind == "group":
+            groups.append(wanted.name)
+            _require_own(handler.config, manifest, "group", groups[0])
+        connection.require_free(wanted)
+
     try:
-        return guard.call(manifest, lambda: plan(connection, declared, arguments, connection.require_free))
+        for kind in ("resource", "group"):
+            _require_own(handler.config, manifest, kind, str(arguments.get(kind, "")))
+        return guard.call(manifest, lambda: plan(connection, declared, arguments, lock))
     except Failed as failed:
         raise Refused(failed.report) from None
+
+
+def _require_own(config: Config, manifest: Manifest | None, kind: str, name: str) -> None:
+    """Raise Failed if the named group or resource has none of an installed package's types."""
+    from clussvc.packages.scope import require_own
+
+    if manifest is None or manifest.is_built_in:
+        return
+    if kind == "group":
+        group = config.group_named(name)
+        require_own(manifest, kind, name, [one.type for one in config.resources_of(group.id)] if group else [])
+    elif resource := config.resource_named(name):
+        require_own(manifest, kind, name, [resource.type])

@@ -17,6 +17,7 @@ from clussvc.model.aliases import resolve_alias
 from clussvc.model.reports import type_refused
 from clussvc.model.resources.resource_type import TypeDeclaration, for_level
 from clussvc.resources.known_types import known_types, type_names
+from clussvc.resources.type_versions import version_conflict
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import PropertyRow, TypeRow
@@ -78,7 +79,15 @@ class ResourceTypeHandler(Handler):
             raise BadArgument(
                 "The type is called {name!r} and cannot be registered under another name.", name=found.name
             )
-        register = updates.RegisterType(declaration=for_level(found, self.config.level))
+        declaration = for_level(found, self.config.level)
+        if conflict := version_conflict(self.config, declaration):
+            raise Refused(type_refused(found.name, f"it {conflict.reason}; {conflict.remedy}"))
+        if found.package and declaration != found:
+            self.notes.append(
+                f"Below functional level 3, {found.name} is registered without its units, capabilities and other"
+                " traits. It gets them with: cluster upgrade finish"
+            )
+        register = updates.RegisterType(declaration=declaration)
         intervals = {"LooksAlivePollInterval": looks_alive_ms, "IsAlivePollInterval": is_alive_ms}
         common = {each: value for each, value in intervals.items() if value is not None}
         if not common:

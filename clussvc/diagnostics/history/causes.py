@@ -34,6 +34,10 @@ def likely_cause(resource: str, entries: Sequence[HistoryEntry], failure_cursor:
     run with it since. Of several, one that the error message mentions is preferred, and then the newest.
     """
     own = [each for each in entries if (each.record.kind, each.record.object) == ("resource", resource)]
+    # An earlier resource may have had the same name.
+    deletions = (entry.cursor for entry in own if entry.record.name == "resource.deleted")
+    deleted = max((cursor for cursor in deletions if cursor < failure_cursor), default=-1)
+    own = [entry for entry in own if entry.cursor > deleted]
     starts = list(_starts([each for each in own if each.record.name in _STATES]))
     ran = [each.cursor for each, succeeded in starts if succeeded]
     since = max((each for each in ran if each < failure_cursor), default=0)

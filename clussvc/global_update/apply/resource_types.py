@@ -36,8 +36,10 @@ from clussvc.model.resources.resource_type import (
     declaration_problem,
     for_level,
 )
+from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.settings import RESOURCE_TYPES_MAX
 from clussvc.resources.known_types import type_names
+from clussvc.resources.type_versions import version_conflict
 
 UNREADY_NAMED_MAX: Final = 5
 """The maximum number of resources named in the event about a node that is not ready."""
@@ -88,6 +90,8 @@ def register_type(config: Config, update: RegisterType) -> Result:
                     version=old.version,
                 ),
             )
+        if config.level >= TRAITS_LEVEL and (conflict := version_conflict(config, new)):
+            return type_refused(new.name, f"it {conflict.reason}; {conflict.remedy}")
         if dropped := _dropped_property_in_use(config, old, new):
             return type_refused(new.name, dropped)
         message = f"Resource type {new.name} was updated to version {new.version}."
@@ -168,8 +172,9 @@ def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
         return Accepted(config=config)
     names = ", ".join(config.types[name].name for name in missing)
     new = set(missing) - set(node.lacking)
+    state = "are missing or unusable" if faults.keys() & missing else "are not installed"
     message = (
-        f"Node {node.name} cannot run resources of these types, which are not installed there: {names}."
+        f"Node {node.name} cannot run resources of these types, which {state} there: {names}."
         if missing
         else f"All resource types of the cluster are installed on node {node.name}."
     )

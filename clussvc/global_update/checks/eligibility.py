@@ -6,7 +6,7 @@ from clussvc.global_update.refusals import instance_on_node, node_is_stopping, r
 from clussvc.global_update.result import find_node
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
-from clussvc.model.reports import Report, node_is_down, node_is_paused, not_possible_owner, type_missing
+from clussvc.model.reports import Report, node_is_down, node_is_paused, not_possible_owner, type_missing, type_unusable
 from clussvc.resources.alternatives import group_owners
 from clussvc.resources.known_types import is_type_missing
 from clussvc.resources.replicas.sync_set import out_of_sync_reason
@@ -47,6 +47,8 @@ def check_possible_owner(config: Config, group: Group, node_id: NodeId) -> Repor
         if (behind := out_of_sync_reason(config, resource, node_id)) is not None:
             return replica_out_of_sync(group.name, config.node_name(node_id), behind)
         if is_type_missing(config, node_id, resource):
+            if fault := config.nodes[node_id].type_faults.get(resource.type.casefold()):
+                return type_unusable(group.name, config.node_name(node_id), resource.type, fault.reason, fault.remedy)
             return type_missing(group.name, config.node_name(node_id), resource.name, resource.type)
         possible = group_owners(config, resource)
         if possible is not None and node_id not in possible:

@@ -103,6 +103,8 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
         if reads_delayed_replica(config, resource, node):
             return f"the replica on {member.name} is delayed, so readers would see old data"
         if is_type_missing(config, node, resource):
+            if fault := member.type_faults.get(resource.type.casefold()):
+                return f"on {member.name}, the type {resource.type} of {resource.name} {fault.reason}"
             return f"the type {resource.type} of {resource.name} is not installed on {member.name}"
         if is_leadership(config, resource) and (reason := promotion_obstacle(config, resource, node)) is not None:
             return reason

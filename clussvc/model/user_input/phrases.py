@@ -11,6 +11,14 @@ def joined(items: Iterable[object], conjunction: str = "and") -> str:
     return f"{', '.join(first)} {conjunction} {last}" if first else last
 
 
+def shortened(text: str, limit: int) -> str:
+    """Cut a text that exceeds the limit after its last whole sentence, or else mark the cut."""
+    if len(text) <= limit:
+        return text
+    end = text.rfind(". ", limit // 2, limit)
+    return text[: end + 1] if end > 0 else f"{text[: limit - 3]}..."
+
+
 def abbreviated(names: Sequence[str], limit: int, total: int = 0) -> str:
     """Join the first names for a sentence, and count the rest: ``A, B and 3 more``.
 

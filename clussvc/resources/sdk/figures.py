@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import contextlib
 import json
+import logging
+import math
 import os
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from clussvc.linux.syscalls import boottime_s
 from clussvc.model.ids import ResourceId
@@ -33,29 +35,48 @@ class Published:
     figures: Figures
 
 
-def gauge(name: str, help_: str, value: float, /, **labels: object) -> Sample:
-    """Return a value that rises and falls. Raises ValueError for an invalid name or value."""
-    texts = {label: str(text) for label, text in labels.items()}
-    return Sample(name=name, kind="gauge", help=help_, labels=texts, value=float(value))
+def gauge(name: str, help_: str, value: float | None, /, **labels: object) -> Sample | None:
+    """Return a value that rises and falls, or None if it is no finite number. Raises ValueError for an invalid name."""
+    return _sample("gauge", name, help_, value, labels)
 
 
-def counter(name: str, help_: str, value: float, /, **labels: object) -> Sample:
-    """Return a value that only rises. Its name ends in ``_total``. Raises ValueError for an invalid name or value."""
-    texts = {label: str(text) for label, text in labels.items()}
-    return Sample(name=name, kind="counter", help=help_, labels=texts, value=float(value))
+def counter(name: str, help_: str, value: float | None, /, **labels: object) -> Sample | None:
+    """Like ``gauge``, for a value that only rises. Its name ends in ``_total``."""
+    return _sample("counter", name, help_, value, labels)
 
 
-def publish_metrics(resource: Resource, samples: Iterable[Sample], *, valid_s: float = 120) -> None:
-    """Replace the resource's metrics. They are served for ``valid_s`` while it runs. Raises ValueError above 64 KiB."""
-    unique = {(sample.name, *sorted(sample.labels.items())): asdict(sample) for sample in samples}
-    with contextlib.suppress(OSError):  # A full /run must not fail a health check.
+def _sample(
+    kind: Literal["gauge", "counter"], name: str, help_: str, value: object, labels: Mapping[str, object]
+) -> Sample | None:
+    number = _finite(value)
+    texts = {label: str(text).encode(errors="backslashreplace").decode() for label, text in labels.items()}
+    return None if number is None else Sample(name=name, kind=kind, help=help_, labels=texts, value=number)
+
+
+def _finite(value: Any) -> float | None:
+    with contextlib.suppress(TypeError, ValueError, OverflowError):
+        return float(value) if math.isfinite(float(value)) else None
+    return None
+
+
+def publish_metrics(resource: Resource, samples: Iterable[Sample | None], *, valid_s: float = 120) -> None:
+    """Replace the resource's metrics. They are served for ``valid_s`` while it runs. Above 64 KiB, none is replaced."""
+    unique = {(sample.name, *sorted(sample.labels.items())): asdict(sample) for sample in samples if sample}
+    try:
         _write(resource.run_folder.parent / f"{resource.id}.metrics", [boottime_s() + valid_s, [*unique.values()]])
+    except (OSError, ValueError) as error:  # Neither a full /run nor too many samples may fail a health check.
+        logging.getLogger(__name__).warning("The metrics were not published: %s", error)
 
 
 def publish_figures(resource: Resource, figures: Figures) -> None:
     """Replace the figures of a replica, from which status takes its lag. They are valid for 5 s."""
-    with contextlib.suppress(OSError):
-        publish(resource.run_folder.parent / f"{resource.id}.figures", resource.id, figures, boottime_s())
+    numbers = {
+        name: value if isinstance(value, int) else int(float(value))
+        for name, value in figures.items()
+        if _finite(value) is not None
+    }
+    with contextlib.suppress(OSError, ValueError):
+        publish(resource.run_folder.parent / f"{resource.id}.figures", resource.id, numbers, boottime_s())
 
 
 def publish(path: Path, resource: str, figures: Figures, measured_s: float) -> None:

@@ -43,7 +43,9 @@ def call_check(of_type: type[ResourceType], values: Values, limit_ms: int = VALI
     """Call the type's ``check`` with these complete values, and return the problems."""
     if not has_parameters(of_type.check, VALUES):
         return ()  # A method named ``check`` with other parameters is not this entry point.
-    return _call_with_timeout("check", lambda: of_type.check(values), limit_ms)
+    is_built_in = of_type.__module__.startswith("clussvc.")
+    blame = "" if is_built_in else f"the check of the type {of_type.info.name} raised "
+    return _call_with_timeout("check", lambda: of_type.check(values), limit_ms, blame)
 
 
 def call_ready(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> Readiness:
@@ -105,7 +107,7 @@ def as_problems(answer: object) -> tuple[str, ...]:
     return tuple(plain_text(each)[:PROBLEM_LENGTH_MAX] for each in items[:PROBLEMS_MAX] if each)
 
 
-def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int) -> tuple[str, ...]:
+def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int, blame: str = "") -> tuple[str, ...]:
     answers: list[tuple[str, ...]] = []
 
     def work() -> None:
@@ -114,7 +116,7 @@ def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int)
         except ClusterError as error:
             answers.append((describe_error(error),))
         except BaseException as error:  # noqa: BLE001 -- whatever it raises is its answer
-            answers.append((describe_error(error)[:PROBLEM_LENGTH_MAX],))
+            answers.append(((blame + describe_error(error))[:PROBLEM_LENGTH_MAX],))
 
     thread = threading.Thread(target=work, name=name, daemon=True)
     thread.start()

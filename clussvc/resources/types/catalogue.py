@@ -210,7 +210,9 @@ def _package_of(point: EntryPoint) -> str:
 def _load_from_package(points: Sequence[EntryPoint]) -> type[ResourceType]:
     name, packages = points[0].name, " and ".join(sorted(map(_package_of, points)))
     if is_built_in_name(name):
-        raise BrokenType(name, f"is built in, so that of the package {packages} is ignored", "uninstall that package")
+        raise BrokenType(
+            name, f"is built in, so the one in the package {packages} is ignored", "uninstall that package"
+        )
     if points[1:]:
         raise BrokenType(name, f"is provided by each of the packages {packages}", "uninstall all but one of them")
     try:

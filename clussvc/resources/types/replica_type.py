@@ -23,24 +23,24 @@ class RebuildableType(ResourceType):
     """A replica that ``cluster replica`` can rebuild, and whose kept data it manages."""
 
     @classmethod
-    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path:
+    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path | str:
         """Return the directory with a replica's data. Without it, ``online`` must copy the primary's data."""
         raise ClusterError("not-supported", f"the type {cls.info.name} does not say where a replica keeps its data")
 
     @classmethod
     def set_data_aside(cls, values: Mapping[str, PropertyValue], label: str) -> None:
         """Keep the data of the stopped replica under this label, so that its start rebuilds it. May be repeated."""
-        kept_data.set_aside(cls.data_directory(values), label)
+        kept_data.set_aside(Path(cls.data_directory(values)), label)
 
     @classmethod
     def kept_data(cls, values: Mapping[str, PropertyValue]) -> Sequence[KeptData]:
         """Return the kept data on this node."""
-        return kept_data.list_kept(cls.data_directory(values))
+        return kept_data.list_kept(Path(cls.data_directory(values)))
 
     @classmethod
     def delete_kept_data(cls, values: Mapping[str, PropertyValue], label: str) -> None:
         """Delete kept data permanently."""
-        kept_data.delete_kept(cls.data_directory(values), label)
+        kept_data.delete_kept(Path(cls.data_directory(values)), label)
 
 
 class ReplicaType(RebuildableType):

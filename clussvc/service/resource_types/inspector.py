@@ -111,7 +111,9 @@ class TypeInspector:
                     else:
                         types[name] = codec.from_plain(PackageType, reply["type"])
                 except ClusterError as error:
-                    faults[name] = BrokenType(name, f"cannot be loaded: {error.message}").fault
+                    faults[name] = BrokenType(
+                        name, f"cannot be loaded: its import did not finish ({error.__cause__ or error.message})"
+                    ).fault
         return Inventory(stamp=stamp, types=types, faults=faults)
 
     def call_hook(self, config: Config, call: HookCall, redactor: Redactor | None = None) -> Sequence[Answer]:

@@ -13,6 +13,7 @@ from clussvc.model.problems import Problem
 from clussvc.resources.hooks.calls import CallHook, visible_part
 from clussvc.resources.hooks.problems import HOOK_FAILED, type_problems
 from clussvc.resources.types.catalogue import TypeCatalogue, defines, is_built_in_name
+from clussvc.service.resource_types.package_check import package_problems
 from clussvc.service.resource_types.packages import Packages, Stamp
 
 PAUSE_S: Final = 1.0
@@ -30,6 +31,8 @@ class ProblemCache:
         self._node_name, self._call_hook, self._packages = node_name, call_hook, packages
         self._built_in: tuple[Config | None, Sequence[Problem]] = (None, ())
         self._of_packages: Sequence[Problem] = ()
+        self._of_parts: Sequence[Problem] = ()
+        self._parts_stamp: Stamp | None = None
         self._examined: Mapping[str, tuple[tuple[Stamp, Config], Sequence[Problem]]] = {}
         self._config: Config | None = None
         self._changed, self._stopping = threading.Event(), threading.Event()
@@ -42,7 +45,8 @@ class ProblemCache:
         if examined is not config:
             problems = self._examine(config, _has_built_in_hook)
             self._built_in = config, problems
-        return (*problems, *(problem for problem in self._of_packages if config.group_named(problem.group)))
+        of_packages = (problem for problem in self._of_packages if config.group_named(problem.group))
+        return (*problems, *of_packages, *self._of_parts)
 
     def update_config(self, config: Config) -> None:
         """Schedule a call of the packages' hooks. Does not block."""
@@ -62,7 +66,11 @@ class ProblemCache:
             self._changed.clear()
             assert self._config is not None
             self._examine_packages(self._config)
+            if (stamp := self._packages.inventory.stamp) != self._parts_stamp:
+                self._parts_stamp, self._of_parts = stamp, package_problems(self._node_name)
             if not self._changed.wait(RETRY_S):
+                if self._of_parts:
+                    self._parts_stamp = None
                 self._examined = {name: known for name, known in self._examined.items() if not _has_failed(known[1])}
 
     def _examine_packages(self, config: Config) -> None:

@@ -29,6 +29,7 @@ from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, ad
 from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
+from clussvc.resources.type_versions import version_conflict
 from clussvc.service.resource_types.packages import Stamp, installation_stamp
 
 RETRY_INTERVAL_S: Final = 2.0
@@ -126,12 +127,14 @@ class TypeRegistrar:
         for info in installed:
             known = config.types.get(info.name.casefold())
             is_new = _is_update(known.declaration, info, level) if known else not info.package
+            # Below TRAITS_LEVEL, ``apply`` would accept it.
+            is_new = is_new and version_conflict(config, info) is None
             refusal = self._execute(RegisterType(declaration=info)) if is_new else None
             if refusal is not None and refusal.code != "type-refused":
                 return False
         config = self._config()
         report = _report(config, self._node, installed, broken)
-        if any(_is_in_use(config, self._node, name) for name in report.faults):
+        if report.faults:  # They also depend on the resources, whose changes do not wake this thread.
             self._recheck_s = time.monotonic() + RECHECK_S
         if level < TRAITS_LEVEL:
             report = replace(report, faults={})
@@ -170,11 +173,16 @@ def _report(
     lacking = []
     for name, known in sorted(config.types.items()):
         info = own.get(name)
-        if info is not None and (fault := _difference(known.declaration, info)):
+        fault = _difference(known.declaration, info) if info else None
+        cannot_run = False
+        if info is not None and fault is not None:
+            conflict = version_conflict(config, info, with_secrets=info.version > known.declaration.version)
+            fault = conflict or fault
+            cannot_run = version_conflict(config, info, with_secrets=False) is not None
             log.warning("type.differs", type=info.name, because=fault.reason)
             # The nodes of a rolling upgrade differ in their built-in types, and status reports that by itself.
             faults |= {name: fault} if info.package or known.declaration.package else {}
-        if info is not None and info.package == known.declaration.package:
+        if info is not None and info.package == known.declaration.package and not cannot_run:
             continue
         if name in config.nodes[node].lacking or not _is_in_use(config, node, name):
             lacking.append(name)
@@ -185,7 +193,6 @@ def _report(
 
 
 def _difference(registered: TypeDeclaration, info: TypeDeclaration) -> TypeFault | None:
-    remedy = "install the same version of the package as on the other nodes"
     if info.package != registered.package:
         reason = (
             f"comes from {info.package or 'clussvc'}, but the cluster has that of {registered.package or 'clussvc'}"
@@ -199,7 +206,8 @@ def _difference(registered: TypeDeclaration, info: TypeDeclaration) -> TypeFault
         return TypeFault(reason=reason, remedy=f"find out why with {command('type', 'register', info.name)}")
     if info != registered:
         return TypeFault(
-            reason=f"has another declaration than the cluster, both with version {info.version}", remedy=remedy
+            reason=f"differs from the registered declaration, but both have version {info.version}",
+            remedy="install the registered one again, or raise the version in the declaration",
         )
     return None
 

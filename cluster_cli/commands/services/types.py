@@ -51,6 +51,7 @@ def show(session: Session, type: str) -> Screen:
         ("Type", name),
         ("Stored as", "" if name == info["name"] else info["name"]),
         ("Description", info["description"]),
+        ("Package", info.get("package") and f"{info['package']}, version {info['version']} of the type"),
         ("Needs", info["required_dependencies"]),
     ]
     rows = [(declared["name"], _default(declared), declared["doc"]) for declared in info["private"]]
@@ -71,7 +72,7 @@ def nodes(session: Session, type: str) -> Screen:
     """Show the nodes on which a resource type is installed."""
     title = f"Listing possible owners for resource type '{type}':"
     return tables.names(
-        session, session.call(api.resource_type.owners(type)), "Installed on", "Possible Owner Nodes", title
+        session, session.call(api.resource_type.owners(type)), "Usable on", "Possible Owner Nodes", title
     )
 
 

@@ -1,4 +1,4 @@
-"""Starts a job of the package that a resource's type belongs to."""
+"""Starts a job: ``WORD:JOB`` of that package, or ``JOB`` of the package that the resource's type belongs to."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
+from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import only_reads
-from clussvc.packages.discovery import manifest_of, manifests
+from clussvc.packages.discovery import broken, manifests
+from clussvc.packages.scope import require_own
 from clussvc.resources.known_types import find_type
 
 JOBS_LEVEL: Final = 3
-ANY_TYPE: Final = "replica"
-"""The package whose jobs, named ``replica:JOB``, work with the resources of other packages."""
 
 
 def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str, name: str, arguments: str) -> Plain:
@@ -31,12 +31,25 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
         handler.catch_up()
     config, resource, node = handler.config, _resource_of(handler, resource_name, name), handler.node(node_name)
     word, _, function = name.rpartition(":")
-    own = (manifest for manifest in manifests(fresh=True) if manifest.has_type(resource.type))
-    manifest = manifest_of(word) if word == ANY_TYPE else None if word else next(own, None)
+    own = (one for one in manifests(fresh=True) if (one.word == word if word else one.has_type(resource.type)))
+    manifest = next(own, None)
+    if manifest is None and word:
+        message = Message(
+            "The plug-in {word!r} is not installed on {node}. Install its package.",
+            word=word[:64],
+            node=handler.node(None).name,
+        )
+        raise Refused(Report(code="plugin-missing", status=50, message=message))
     if manifest is None:
         template = "No plug-in on {node} has jobs for the type {type} of {resource!r}. Check its name and the package."
         message = Message(template, node=handler.node(None).name, type=resource.type, resource=resource.name)
         raise Refused(Report(code="plugin-missing", status=50, message=message))
+    if manifest.problem:
+        raise broken(manifest, manifest.problem)
+    try:
+        require_own(manifest, "resource", resource.name, [resource.type])
+    except Failed as failed:
+        raise Refused(failed.report) from None
     start = {
         "job": function,
         "arguments": given,

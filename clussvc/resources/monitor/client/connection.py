@@ -488,9 +488,7 @@ class _MonitorProcess:
             reason = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
         elif status > 0 and status != HUNG_STATUS:
             reason += self._start_error() + f"; see {self._run_dir / LOG_NAME}"
-        if running:
-            reason += f"; entry points were running for {', '.join(running)}"
-        _log.warning("monitor.exited", because=reason)
+        _log.warning("monitor.exited", because=reason, running=running)
         culprit = self._gil_holder or (running[0] if len(running) == 1 else None)
         return MonitorDied(why=reason, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))
 

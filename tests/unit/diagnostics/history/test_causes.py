@@ -23,6 +23,7 @@ def record(word):
 @pytest.mark.parametrize(
     ("events", "blamed"),
     [
+        ("online Port:80:5432 offline deleted created failed", None),
         ("online Port:80:5432 Root:a:b offline failed", "Port"),
         ("online Root:a:b User:a:b offline failed", "User"),
         ("online Root:a:b offline online exited online exited", "Root"),
@@ -35,6 +36,7 @@ def record(word):
         ("online Port:80:81 Port:81:80 offline failed", None),
     ],
     ids=[
+        "a deleted resource had the name",
         "the error mentions it",
         "otherwise the newest",
         "the program exits at once",

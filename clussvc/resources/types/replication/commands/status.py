@@ -34,7 +34,7 @@ def status(session: Session, group: str, check: bool) -> Screen:
         ("Health", health),
         ("State", overview.state_of(own)),
         ("Address", own["addresses"]),
-        ("Durability", durability or ("left to the service" if replicas.term else "no primary yet")),
+        ("Durability", durability or ("not managed by the cluster" if replicas.term else "no primary yet")),
     ]
     lines = [*tables.facts(facts, session.paint), ""]
     lines += terminal.table(_HEADINGS, [_row(node, has_sync_set) for node in replicas.nodes], session.paint)

@@ -1,0 +1,29 @@
+"""Finds what is wrong with the parts that installed packages add to their types."""
+
+from __future__ import annotations
+
+from clussvc.model.problems import Health, Problem
+from clussvc.packages import discovery
+
+
+def package_problems(node_name: str) -> list[Problem]:
+    """Return a problem for each broken or ignored package. Each is imported in a process of its own."""
+    faults = {word: f"The word of {package} is taken or invalid" for word, package in discovery.ignored()}
+    for manifest in discovery.installed(fresh=True):
+        from clussvc.packages import guard
+
+        faults[manifest.word] = guard.try_import("cluster_cli.package_check", manifest.word)
+    return [
+        Problem(
+            code=discovery.BROKEN,
+            health=Health.DEGRADED,
+            kind="node",
+            object=node_name,
+            node=node_name,
+            summary=f"The plug-in {word!r} is broken on {node_name}",
+            cause=fault.rstrip("."),
+            next_step=f"On {node_name}, install a corrected version of its package, or uninstall it.",
+        )
+        for word, fault in faults.items()
+        if fault
+    ]

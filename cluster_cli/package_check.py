@@ -1,0 +1,32 @@
+"""Loads the parts of an installed package, so that status can report a broken one. It runs in a trial process."""
+
+from __future__ import annotations
+
+import importlib
+import sys
+
+from clussvc.model.errors import ClusterError
+from clussvc.packages import discovery
+from cluster_cli import templates
+from cluster_cli.commands.declaration import commands_of
+from cluster_cli.session import CommandFailed
+from cluster_cli.verbs.aliases import is_reserved
+
+
+def check(word: str) -> None:
+    """Exit with the first fault of the package, if it has one."""
+    manifest = discovery.manifest_of(word)
+    assert manifest is not None
+    if manifest.problem:
+        sys.exit(f"it {manifest.problem}")
+    if is_reserved(word) and discovery.has_part(manifest, "commands"):
+        sys.exit(f"its commands are hidden, because clussvc uses the word {word!r}")
+    try:
+        for part in ("jobs", "requests", "handler", "operations"):
+            if discovery.has_part(manifest, part):
+                importlib.import_module(f"{manifest.package}.{part}")
+        if discovery.has_part(manifest, "commands"):
+            commands_of(word)
+        templates.check_directory(discovery.directory_of(manifest) / "templates")
+    except (ClusterError, CommandFailed) as error:
+        sys.exit(" ".join(error.message.split()))
