@@ -401,6 +401,8 @@ class LocalResources:
         if self.groups.has_work(self._context.now_ms):
             self._step_groups(config)
         if self.report_due:
+            # This follows the step, so that an immediate restart after a failure does not wait for a new monitor.
+            self._context.actions += self.monitors.replace_idle(self.groups, self._context.now_ms)
             self._propose_states(config)
         self._propose_properties(config)
         if config.deleted and not self._notices.has_kill and not self._context.proposals.is_busy(DELETED):

@@ -6,7 +6,6 @@ The entry points are read directly, because importing ``importlib.metadata`` wou
 from __future__ import annotations
 
 import contextlib
-import importlib
 import os
 import re
 import sys
@@ -104,11 +103,10 @@ def _manifest(word: str, package: str, taken_objects: Collection[str]) -> Manife
 
 def _locate(package: str) -> Path:
     """Return the directory of a package. Unlike ``find_spec`` of a dotted name, this does not import its parents."""
-    from importlib.util import find_spec
+    from clussvc.packages.import_paths import find_package
 
     top, *rest = package.split(".")
-    importlib.invalidate_caches()
-    spec = find_spec(top)
+    spec = find_package(top)
     for location in (spec.submodule_search_locations or ()) if spec else ():
         if Path(location, *rest).is_dir():
             return Path(location, *rest)

@@ -9,6 +9,8 @@ on this node. The node asserts this when it asks to be admitted (rule R2).
 
 from __future__ import annotations
 
+import re
+import zlib
 from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 
@@ -16,7 +18,11 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, ResourceSpec
 
 DEFAULT_MONITOR = ""
-"""Name of the monitor shared by all resources that do not have a separate one."""
+"""Name of the monitor shared by the resources of built-in types that do not have a separate one."""
+
+PACKAGE_PREFIX = "package-"
+NAME_LENGTH_MAX = 36
+"""A monitor's name is that of its directory, which may hold sockets. A resource id, the other kind, is this long."""
 
 RESTARTS_AT_ONCE_MAX = 5
 RESTART_PAUSE_MS = 1_000
@@ -39,6 +45,17 @@ SUSPICION_MS = 1_800_000
 
 ISOLATED_MAX = 100
 """Maximum number of resources that get a separate monitor after crashes. Each monitor is a process of about 40 MB."""
+
+
+def package_monitor(package: str) -> str:
+    """Return the name of the monitor for the types of an installed package, or for built-in types if it is empty."""
+    if not package:
+        return DEFAULT_MONITOR
+    name = PACKAGE_PREFIX + re.sub(r"[^A-Za-z0-9_.-]", "-", package)
+    if len(name) <= NAME_LENGTH_MAX:
+        return name
+    suffix = f"-{zlib.crc32(package.encode()):08x}"
+    return name[: NAME_LENGTH_MAX - len(suffix)] + suffix
 
 
 @dataclass(slots=True)

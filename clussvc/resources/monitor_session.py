@@ -9,6 +9,8 @@ module turns it into actions, in the order in which they must reach the monitors
   A resource that no longer exists is closed.
 * While the node is active, every monitor is told when the lease expires. It suspends or terminates everything by
   itself if the lease is not extended (rule R4).
+* The types of each installed package have a monitor of their own. It is replaced once nothing runs in it any more, so
+  that the next start loads the code that is installed then.
 
 Other modules decide whether the node is active and what it should run.
 """
@@ -23,7 +25,7 @@ from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Resource
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import ResourceId
-from clussvc.model.index import changed_keys
+from clussvc.model.index import changed_keys, index_of
 from clussvc.model.monitor_messages import (
     BringOnline,
     CloseResource,
@@ -45,7 +47,14 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing
-from clussvc.resources.monitor_pool import DEFAULT_MONITOR, MonitorPool, MonitorState, SavedMonitors
+from clussvc.resources.monitor_pool import (
+    DEFAULT_MONITOR,
+    PACKAGE_PREFIX,
+    MonitorPool,
+    MonitorState,
+    SavedMonitors,
+    package_monitor,
+)
 
 Kept = Callable[[str], tuple[ResourceId, ...]]
 """Returns the resources that the monitor of that name should hold suspended."""
@@ -121,6 +130,9 @@ class MonitorSession:
         self._wants_separate: set[ResourceId] = set()
         """The resources of the most recent configuration."""
         self._separate: frozenset[str] = frozenset()
+        self._types: object = None
+        self._package_monitors: dict[str, str] = {}
+        """The monitor of each type in use that comes from a package, by the type's case-folded name."""
         self.harmless: set[str] = set()
         """Monitors that died, whose resources the service has released, and whose successors have yet to reply."""
         self.start_needed = False
@@ -155,6 +167,8 @@ class MonitorSession:
     def resume(self, kept: SavedMonitors) -> None:
         """Adopt monitors that are already running after an in-place restart."""
         self._pool.resume(kept)
+        # An earlier release had no monitors for packages, so the next update must look for missing ones.
+        self._types = None
 
     def unready(self, config: Config | None) -> list[str]:
         """Return descriptions of the monitors that are not ready."""
@@ -163,24 +177,25 @@ class MonitorSession:
     # --- Starting and stopping monitors -------------------------------------------------------------------------------
 
     def update_config(self, config: Config, now_ms: int) -> None:
-        """Start a separate monitor, ahead of need, for each resource that is configured to have one.
+        """Start a monitor, ahead of need, for each package in use and each resource that is configured to have one.
 
         This is also how a node that is not yet a member learns of monitors whose predecessors, under an earlier service
         process, may have left something running. The node is not clean until they have started.
         """
-        if config.resources is self._resources:
+        if config.resources is self._resources and config.types is self._types:
             return
         for changed in changed_keys(self._resources, config.resources):
             if changed in config.resources and config.resources[changed].separate_monitor:
                 self._wants_separate.add(changed)
             elif changed in self._wants_separate:
                 self._wants_separate.remove(changed)
-        self._resources = config.resources
+        self._resources, self._types = config.resources, config.types
         self._pool.retain_resources(config.resources)
         self._separate = frozenset(
             each for each in self._wants_separate if not config.groups[config.resources[each].group].parallel
         )
-        for name in sorted(self._separate):
+        self._package_monitors = _package_monitors(config)
+        for name in sorted({*self._separate, *self._package_monitors.values()}):
             self._pool.ensure(name, now_ms)
 
     @property
@@ -197,13 +212,32 @@ class MonitorSession:
         """Return actions that stop the monitors that are no longer needed and run nothing."""
         if len(self._pool) == 1:
             return []
-        kept = {DEFAULT_MONITOR, *self._separate, *self._pool.isolated}
+        kept = {DEFAULT_MONITOR, *self._separate, *self._package_monitors.values(), *self._pool.isolated}
         idle = [m.name for m in self._pool if m.ready and not m.undoing and m.name not in kept]
         used = owned.monitors_in_use() if idle else set()
         unused = [name for name in idle if name not in used]
         for name in unused:
             self._pool.drop(name)
         return [StopMonitor(monitor=name) for name in unused]
+
+    def replace_idle(self, owned: OwnedResources, now_ms: int) -> list[StopMonitor | StartMonitor]:
+        """Return actions that replace the monitors that may have imported a package and run nothing any more."""
+        if not self._package_monitors:
+            return []
+        loaded = [m.name for m in self._pool if m.ready and not m.undoing and self._may_have_imported(m)]
+        used = owned.monitors_in_use() if loaded else set()
+        unused = [name for name in loaded if name not in used]
+        for name in unused:
+            self._pool.drop(name)
+            self._pool.ensure(name, now_ms)
+        return [*(StopMonitor(monitor=name) for name in unused), *self.start(now_ms)]
+
+    def _may_have_imported(self, monitor: MonitorState) -> bool:
+        if monitor.name == DEFAULT_MONITOR:
+            return False
+        if monitor.deaths and monitor.name.startswith(PACKAGE_PREFIX):
+            return True  # It has cleaned up after its predecessor.
+        return any(spec.type.casefold() in self._package_monitors for spec in monitor.opened.values())
 
     # --- Reports from monitors ----------------------------------------------------------------------------------------
 
@@ -391,6 +425,12 @@ class MonitorSession:
         return actions
 
 
+def _package_monitors(config: Config) -> dict[str, str]:
+    packages = {key: known.declaration.package for key, known in config.types.items() if known.declaration.package}
+    in_use = map(str.casefold, index_of(config.resources).types) if packages else ()
+    return {key: package_monitor(packages[key]) for key in in_use if key in packages}
+
+
 def _terminate(
     monitor: MonitorState, reason: str, *, piecemeal: bool = False, keep: tuple[ResourceId, ...] = ()
 ) -> CommandMonitor:
@@ -414,6 +454,8 @@ def describe_monitor(monitor: str, config: Config | None) -> str:
     """Return the name of a monitor for messages."""
     if monitor == DEFAULT_MONITOR:
         return "the default monitor"
+    if monitor.startswith(PACKAGE_PREFIX):
+        return f"the monitor of the package {monitor.removeprefix(PACKAGE_PREFIX)}"
     resource = config.resources.get(ResourceId(monitor)) if config is not None else None
     return f"the separate monitor of resource {(resource.name if resource else monitor)!r}"
 

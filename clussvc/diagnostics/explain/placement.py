@@ -13,7 +13,7 @@ from clussvc.diagnostics.explain.constraints import describe_constraints
 from clussvc.global_update.instances import possible_nodes
 from clussvc.global_update.updates import AssignGroup
 from clussvc.groups.networks import failed_network_nodes
-from clussvc.groups.owner.suspension import suspension_limit_ms
+from clussvc.groups.owner.suspension import disk_obstacle, suspension_limit_ms
 from clussvc.groups.owner.unproven import describe_unproven
 from clussvc.groups.planning.failover_delay import describe_delay
 from clussvc.groups.planning.failover_policy import FailoverAllowance, clock_text, failback, failover_allowance
@@ -232,10 +232,11 @@ def _policies(
         yield f"FailoverDelay: it waits for a silent owner for {describe_delay(group)}{measured}."
     if group.failover_delay_s or group.suspend_timeout_s != Group(id=group.id, name=group.name).suspend_timeout_s:
         limit_ms = suspension_limit_ms(config, group)
+        obstacle = disk_obstacle(config, group) or "SuspendTimeout is 0"
         yield (
             f"Suspension: it is terminated after {_seconds(limit_ms)}."
             if limit_ms
-            else "Suspension: off (SuspendTimeout is 0), so it restarts whenever its owner loses the lease."
+            else f"Suspension: off ({obstacle}), so it restarts whenever its owner loses the lease."
         )
     yield _failback_text(config, group)
     waiting = failback(config, group, resources=resources, hosting=hosting, now_ms=now_ms, uptimes=uptimes)

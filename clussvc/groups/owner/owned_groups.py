@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from clussvc.constraints.availability import stopping_dependents
-from clussvc.global_update.instances import replicas_of
+from clussvc.global_update.instances import primary_resource_of, replicas_of
 from clussvc.global_update.updates import (
     GroupReleased,
     ReportStartTime,
@@ -56,7 +56,7 @@ from clussvc.model.view import LocalResourceView
 from clussvc.resources.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resources.checkpoints import checkpoint_specs, size_limits
 from clussvc.resources.known_types import find_type, has_capability, type_of
-from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.resources.monitor_pool import DEFAULT_MONITOR, package_monitor
 from clussvc.resources.replicas.exclusions import exclusions, has_modes
 from clussvc.resources.restart_policy import RestartBackoff, count_recent
 from clussvc.resources.state_machine import LocalResource
@@ -725,12 +725,25 @@ class OwnedGroups:
             for local in sequencer.locals.values()
             if not local.stopped
         }
-        return started.union(self._orphan_monitors.values(), self._suspended.monitors())
+        migrating = map(self.monitor_of, self._migrations)
+        return started.union(migrating, self._orphan_monitors.values(), self._suspended.monitors())
 
     def _configured_monitor(self, resource_id: ResourceId) -> str:
-        resource = self._config.resources.get(resource_id) if self._config else None
-        separate = resource is not None and (resource.separate_monitor or resource_id in self._isolated)
-        return resource_id if separate else DEFAULT_MONITOR
+        """Return the monitor for the next start. A primary resource needs that of the replica that it promotes."""
+        config = self._config
+        resource = config.resources.get(resource_id) if config else None
+        if config is None or resource is None:
+            return DEFAULT_MONITOR
+        if resource.separate_monitor or resource_id in self._isolated:
+            return resource_id
+        if resource.instance_of is not None:
+            return package_monitor(type_of(config, resource).package or _package_of_primary(config, resource))
+        replicas = replicas_of(config, resource)
+        for replica in replicas:
+            if replica.group in self._owned:
+                return self.monitor_of(replica.id)
+        replica_package = type_of(config, replicas[0]).package if replicas else ""
+        return package_monitor(replica_package or type_of(config, resource).package)
 
     def known(self, resource_id: ResourceId) -> bool:
         """Return whether the resource is in the configuration or may still be running here."""
@@ -769,6 +782,14 @@ class OwnedGroups:
             if resource_id in sequencer.locals:
                 return sequencer
         return None
+
+
+def _package_of_primary(config: Config, replica: Resource) -> str:
+    """Return the package whose type promotes the replica, or "". The scan is skipped if no package has such a type."""
+    if not any(known.declaration.package and known.declaration.leads for known in config.types.values()):
+        return ""
+    primary = primary_resource_of(config, replica)
+    return type_of(config, primary).package if primary is not None else ""
 
 
 def _failover_requests(

@@ -14,6 +14,7 @@ from clussvc.model.config import AUTOMATIC_DELAY, AUTOMATIC_DELAY_MS_MAX, Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
+from clussvc.resources.known_types import is_disk, type_of
 from clussvc.resources.state_machine import LocalResource
 
 SUSPENSION_LEVEL = 2
@@ -35,8 +36,22 @@ def suspension_limit_ms(config: Config, group: Group) -> int:
     return max([own_ms, *(_own_limit_ms(config, config.groups[each.group]) for each in primaries)])
 
 
+def disk_obstacle(config: Config, group: Group) -> str:
+    """Return why a group with a disk and the type of a package is never suspended, or "".
+
+    Their monitors act independently. A process that writes after the disk is frozen can be neither frozen nor killed.
+    """
+    if not any(known.declaration.package for known in config.types.values()):
+        return ""
+    resources = list(config.resources_of(group.id))
+    packages = {type_of(config, resource).package for resource in resources}
+    if len(packages) > 1 and any(is_disk(config, resource) for resource in resources):
+        return f"it has a disk, and the package {max(packages)} runs in another resource monitor"
+    return ""
+
+
 def _own_limit_ms(config: Config, group: Group) -> int:
-    if config.level < SUSPENSION_LEVEL or not group.suspend_timeout_s:
+    if config.level < SUSPENSION_LEVEL or not group.suspend_timeout_s or disk_obstacle(config, group):
         return 0
     delay_ms = AUTOMATIC_DELAY_MS_MAX if group.failover_delay_s == AUTOMATIC_DELAY else group.failover_delay_s * 1_000
     return max(group.suspend_timeout_s * 1_000, delay_ms + RETURN_MS if delay_ms else 0)
@@ -107,7 +122,7 @@ def begin_suspension(
         return None
     limit_ms, obstacle = suspension_limit_ms(config, group), ""
     if not limit_ms:
-        obstacle = "its SuspendTimeout is 0"
+        obstacle = disk_obstacle(config, group) or "its SuspendTimeout is 0"
     elif group.move is not None:
         obstacle = "it was moving to another node"
     elif len(held) < len(running) or any(each.state is not ResourceState.ONLINE for each in running.values()):

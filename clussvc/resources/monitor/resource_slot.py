@@ -104,6 +104,9 @@ class TypeRegistry(Protocol):
     def preload(self, names: Sequence[str]) -> None:
         """Import these types ahead of need."""
 
+    def outdated(self) -> set[str]:
+        """Return the case-folded names of the loaded types whose code has changed since."""
+
     def create(self, name: str, resource: Any) -> TypeInstance:
         """Create an instance for ``resource``. Raises ClusterError if the type is not installed."""
 

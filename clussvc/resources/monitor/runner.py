@@ -113,6 +113,10 @@ this node is down (``failsafe.last_will``).
 HOUSEKEEPING_MS: Final = 2_000
 BUDGET_MS_DEFAULT: Final = 300
 """The release budget until the service has sent one."""
+OLD_CODE: Final = (
+    "it still runs the code from before its package was changed. Restart or move it. If the package has several "
+    "resources on this node, stop or move all of them first"
+)
 _LINE_KINDS: Final[dict[LogLevel, LineKind]] = {LogLevel.INFORMATION: "info", LogLevel.WARNING: "warning"}
 
 
@@ -339,8 +343,15 @@ class ResourceMonitor(HandleSink):
         def work() -> None:
             self._cgroups.sort()
             self._cgroups.record_escaped(orphans)
+            self._warn_of_old_code()
 
         self._pool.submit(Call(CallKind.INTERNAL, None, work, HOUSEKEEPING_MS))
+
+    def _warn_of_old_code(self) -> None:
+        outdated = self._catalogue.outdated()
+        for slot in list(self._states.slots.values()) if outdated else ():
+            if slot.state is ResourceState.ONLINE and slot.spec.type.casefold() in outdated:
+                slot.handle.raise_warning("old-code", OLD_CODE)
 
     def _on_suspended(self) -> None:
         self._resumer.check_soon()

@@ -9,6 +9,8 @@ from __future__ import annotations
 import contextlib
 import importlib
 import inspect
+import os
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from importlib.metadata import EntryPoint, entry_points
@@ -17,6 +19,7 @@ from typing import Any, Final
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, declaration_problem
+from clussvc.packages.import_paths import find_package
 from clussvc.plugin import API_VERSION
 from clussvc.resources.type_info import declaration_of
 from clussvc.resources.types.base import Resource, ResourceType
@@ -97,6 +100,8 @@ class TypeCatalogue:
     def __init__(self) -> None:
         self._loaded: dict[str, type[ResourceType]] = {}
         """The types of packages. Their resources must stay stoppable if the package is removed or replaced."""
+        self._files: dict[str, Mapping[str, int]] = {}
+        """For each of them, the modification times of the imported files of its package."""
 
     def find(self, name: str) -> type[ResourceType]:
         """Return the class of a type by name or alias. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
@@ -106,6 +111,7 @@ class TypeCatalogue:
                 return found
             if points := package_points().get(name.casefold()):
                 found = self._loaded[name.casefold()] = _load_from_package(points)
+                self._files[name.casefold()] = self._imported_files(points[0])
                 return found
             if (found := built_in_type(resolve_alias(name))) is not None:
                 return found
@@ -117,6 +123,20 @@ class TypeCatalogue:
             "type-not-installed",
             f"the resource type {name!r} is not installed on this node; install the package that provides it",
         )
+
+    def _imported_files(self, point: EntryPoint) -> Mapping[str, int]:
+        top = point.module.partition(".")[0]
+        modules = (module for name, module in sys.modules.copy().items() if name.partition(".")[0] == top)
+        times = _modification_times(filter(None, (getattr(module, "__file__", None) for module in modules)))
+        # Another type may have imported a file before it changed.
+        for earlier in list(self._files.values()):
+            times |= {path: earlier[path] for path in times.keys() & earlier.keys()}
+        return times
+
+    def outdated(self) -> set[str]:
+        """Return the case-folded names of the loaded types of which a file has since been replaced or edited."""
+        loaded = self._files.copy()
+        return {name for name, times in loaded.items() if _modification_times(times).items() - times.items()}
 
     def preload(self, names: Iterable[str]) -> None:
         """Import the built-in types among ``names`` in advance. Errors are reported later, by ``find``."""
@@ -203,6 +223,14 @@ def _points() -> tuple[EntryPoint, ...]:
     return tuple(entry_points(group=ENTRY_POINT_GROUP))
 
 
+def _modification_times(paths: Iterable[str]) -> dict[str, int]:
+    times = {}
+    for path in paths:
+        with contextlib.suppress(OSError):
+            times[path] = os.stat(path).st_mtime_ns
+    return times
+
+
 def _package_of(point: EntryPoint) -> str:
     return point.dist.name if point.dist is not None else "an installed package"
 
@@ -216,6 +244,7 @@ def _load_from_package(points: Sequence[EntryPoint]) -> type[ResourceType]:
     if points[1:]:
         raise BrokenType(name, f"is provided by each of the packages {packages}", "uninstall all but one of them")
     try:
+        find_package(points[0].module.partition(".")[0])
         return _checked(name, points[0].load())
     except BrokenType:
         raise
