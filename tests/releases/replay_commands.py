@@ -54,6 +54,9 @@ def method_arguments():
         handlers = importlib.import_module("clussvc.admin.handlers.registry").HANDLERS
     except ImportError:
         handlers = importlib.import_module("clussvc.admin.objects").SERVANTS
+    for name in ("PostgreSQL", "Mirror", "FileServer"):
+        with contextlib.suppress(KeyError):
+            handlers[name]  # The handlers of packages are loaded on first use.
     return {
         f"{name}.{method}": list(inspect.signature(function).parameters)
         for name, handler in handlers.items()

@@ -106,7 +106,7 @@ REFUSED_SINCE_0_2_0 = {
 
 SPELLED_LIKE_AN_OPTION = {
     "A value without '=' is spelled like an option that was added by 0.3.0. --reason=/yes is still taken as text.": (
-        lambda line, old: re.search(r" --?[\w-]+ /(nodefaults|secret|secretfile|yes)\b", " ".join(line)),
+        lambda line, old: re.search(r" --?[\w-]+ /(disable|nodefaults|secret|secretfile|yes)\b", " ".join(line)),
     ),
 }
 
@@ -201,7 +201,15 @@ def test_accepted_lines_do_not_become_linux_style_commands(accepted, typed):
     for words, _, new in accepted:
         line = typed.get(tuple(words))
         # 'patch --force' keeps its meaning where a cluster has that name. Elsewhere it used to fail.
-        if line and words[1:2] != ["patch"] and is_linux_style(line) and not has_slash_option(line):
+        # A line with two cluster names has been refused since 0.3.0, and may be a Linux-style command there.
+        has_two_clusters = new is None and any(word.startswith("--cluster") for word in words[2:])
+        if (
+            line
+            and words[1:2] != ["patch"]
+            and not has_two_clusters
+            and is_linux_style(line)
+            and not has_slash_option(line)
+        ):
             assert (new is None or words[1:] == ["mirror", "list"]) and not is_change(line), line
 
 

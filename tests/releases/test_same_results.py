@@ -96,6 +96,9 @@ def test_both_releases_reach_the_same_configuration(old_node, steps, base):
             continue
         expected = old_apply(config, entry)
         config = apply(config, codec.decode_proposal(entry)).config
+        if level == 1 and isinstance(proposal.update, updates.SetQuorum):
+            # 0.2.0 and 0.3.0 disagree on whether this takes a change number; see docs/releases.md.
+            config = replace(config, changes=codec.decode_config(expected).changes)
         assert codec.decode_config(expected) == config, proposal.update
         assert expected == codec.encode_config(config), proposal.update
 
