@@ -103,8 +103,12 @@ class Session:
     def call(self, query: Query[R], *, fresh: bool = False) -> R:
         """Run a query."""
         self._require(query.object)
-        if self.whatif and query[:2] == ("Resource", "start_job"):
-            _refuse_changing_job(query)
+        if query[:2] == ("Resource", "start_job"):
+            from clussvc.packages.scope import with_own_job
+
+            if self.whatif:
+                _refuse_changing_job(query)
+            query = with_own_job(query)
         try:
             return self.client.send(query, fresh=fresh)
         except AttributeError as missing:

@@ -6,11 +6,9 @@ therefore finds the job again. A step runs such a job, with the same arguments, 
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import json
-from collections.abc import Callable, Iterator
-from contextvars import ContextVar
+from collections.abc import Callable
 from typing import Any, Final
 
 from clussvc import api
@@ -28,7 +26,6 @@ _PAUSE_MAX_S: Final = 1.0
 _BUSY_PAUSE_S: Final = 3.0
 _PROGRESS_INTERVAL_S: Final = 5.0
 _CRASHES_MAX: Final = 3
-_CALLER: Final = ContextVar("calling_package", default="")
 
 
 class JobFailed(Failed):
@@ -44,24 +41,12 @@ def only_reads(name: str) -> bool:
     return name.replace(":", ".").rpartition(".")[2].startswith(("check", "inspect"))
 
 
-@contextlib.contextmanager
-def jobs_of(word: str) -> Iterator[None]:
-    """Make ``run_job`` in this thread use the jobs of that package. With "", it uses those of the resource's."""
-    token = _CALLER.set(word)
-    try:
-        yield
-    finally:
-        _CALLER.reset(token)
-
-
 def run_job(cluster: Cluster, resource: str, name: str, *, node: str = "", **arguments: object) -> Any:
     """Return the result of a job of the caller's package, on a node or else on its owner. Raises Failed."""
     node = node or cluster.call(api.resource.status(resource))[0]["node"]
     if not node:
         raise Failed(5023, f"Resource {resource!r} has no single owner. Name a node.", "not-online")
     text = json.dumps(arguments)
-    if _CALLER.get() and ":" not in name:
-        name = f"{_CALLER.get()}:{name}"
 
     def requests(job_id: str) -> tuple[Query[Plain], Query[Plain]]:
         return api.resource.start_job(resource, node, job_id, name, text), api.resource.job(node, job_id)

@@ -18,8 +18,8 @@ from types import ModuleType
 from typing import Final, Generic, TypeVar
 
 from clussvc.operations.cluster import Cancelled, Interrupted
-from clussvc.operations.jobs import jobs_of
 from clussvc.packages.discovery import broken
+from clussvc.packages.scope import jobs_of
 from clussvc.resources.types.manifests import Manifest
 
 T = TypeVar("T")

@@ -2,10 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import contextlib
+from collections.abc import Collection, Iterator
+from contextvars import ContextVar
+from typing import Final
 
+from clussvc.api.requests import Query, R
 from clussvc.operations.cluster import Failed
 from clussvc.resources.types.manifests import Manifest
+
+_CALLER: Final = ContextVar("calling_package", default="")
+
+
+@contextlib.contextmanager
+def jobs_of(word: str) -> Iterator[None]:
+    """Make the jobs that this thread starts those of that package. With "", the resource's type selects it."""
+    token = _CALLER.set(word)
+    try:
+        yield
+    finally:
+        _CALLER.reset(token)
+
+
+def with_own_job(query: Query[R]) -> Query[R]:
+    """Return the query, with the word of the calling package before the name of a job that it starts."""
+    if query[:2] != ("Resource", "start_job") or not _CALLER.get() or len(query.args) < 4:
+        return query
+    resource, node, job_id, job, *rest = query.args
+    return query if ":" in job else query._replace(args=(resource, node, job_id, f"{_CALLER.get()}:{job}", *rest))
 
 
 def require_own(manifest: Manifest, kind: str, name: str, types: Collection[str]) -> None:

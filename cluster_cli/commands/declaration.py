@@ -78,7 +78,11 @@ class Command(NamedTuple):
             return self.function(session, **arguments)
         from cluster_cli.package_commands import call_installed
 
-        return call_installed(self, session, arguments)
+        first = next((parameter for parameter in self.parameters if not parameter.flags), None)
+        kind = first.kind.name if first and first.kind else ""
+        given = arguments.get(first.name) if first else None
+        names = given if first and first.many else [given]
+        return call_installed(self.path[0], session, kind, names or (), lambda: self.function(session, **arguments))
 
 
 _PARAMETERS: Final[dict[Callable[..., Screen], list[Parameter]]] = {}

@@ -300,6 +300,19 @@ def test_a_job_is_looked_up_in_the_package_of_its_caller(cluster):
         guard.call(other, lambda: run_job(acting_as(cluster, Role.ADMINISTRATOR), NAME, "inspect"))
 
 
+def test_a_command_names_its_package_in_a_job(cluster, package):
+    edit(package / "commands.py", "import resource_cards", "import resource_cards, run_job")
+    edit(
+        package / "commands.py",
+        "session.call(requests.lines(resource))\n",
+        'run_job(session.cluster, resource, "trim", keep=9)\n',
+    )
+
+    cluster.command(COMMANDS[2])
+
+    assert "'journal:trim'" in str(cluster.audited)
+
+
 def test_an_exception_in_a_command_names_the_package(cluster, package):
     edit(package / "commands.py", "session.call(requests.lines(resource))\n", "1 / 0\n")
 

@@ -22,6 +22,7 @@ from clussvc.model.reports import Report
 from clussvc.operations.cluster import Cancelled, Failed, Interrupted
 from clussvc.operations.runner import run_to_end
 from clussvc.packages import guard
+from clussvc.packages.scope import with_own_job
 from clussvc.ports import ClusterAccess
 from clussvc.resources.types.manifests import Manifest
 
@@ -63,6 +64,7 @@ class HandlerConnection:
 
     def call(self, query: Query[R]) -> R:
         """Run a query. Raises Failed."""
+        query = with_own_job(query)
         return cast("R", self._invoke(query, query.args, query.kwargs))
 
     def now_s(self) -> float:
