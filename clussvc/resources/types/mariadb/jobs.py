@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 import shutil
@@ -147,8 +148,27 @@ def _contents(directory: Path, layout: Layout) -> list[Path]:
 
 def _move_contents(source: Path, target: Path, layout: Layout) -> None:
     for path in _contents(source, layout):
-        if os.path.lexists(target / path.name):
-            raise ClusterError("data-exists", f"{target / path.name} exists already. Move it away")
-        path.rename(target / path.name)
+        if not _rename(path, target / path.name):
+            (target / path.name).mkdir(exist_ok=True)
+            shutil.copymode(path, target / path.name)
+            os.chown(target / path.name, path.stat().st_uid, path.stat().st_gid)
+            _move_contents(path, target / path.name, layout)
+            path.rmdir()
     sync_path(target)
     sync_path(source)
+
+
+def _rename(path: Path, new: Path) -> bool:
+    """Return False for a directory whose entries must be moved singly, as on overlayfs, or after half of that."""
+    is_directory = path.is_dir() and not path.is_symlink()
+    if os.path.lexists(new):
+        if is_directory and new.is_dir() and not new.is_symlink():
+            return False
+        raise ClusterError("data-exists", f"{new} exists already. Move it away")
+    try:
+        path.rename(new)
+    except OSError as error:
+        if error.errno != errno.EXDEV or not is_directory or os.path.ismount(path):
+            raise
+        return False
+    return True

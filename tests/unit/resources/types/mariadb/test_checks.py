@@ -1,7 +1,10 @@
 """What the MariaDB package refuses: settings, versions, servers to adopt, and imports of internal modules."""
 
+import errno
 import getpass
+import os
 import socket
+from pathlib import Path
 
 import pytest
 
@@ -122,6 +125,22 @@ def test_adopted_data_can_return(data, folder, is_interrupted):
         jobs.move_out(job)
 
     assert {"aria_log_control", "mysql"} == {path.name for path in data.iterdir()} - {"cluster"}
+
+
+def test_data_are_adopted_from_a_file_system_that_cannot_rename_their_directories(data, monkeypatch):
+    def rename_as_overlayfs(path, new):
+        if path == data / "mysql":
+            raise OSError(errno.EXDEV, "Invalid cross-device link")
+        os.rename(path, new)
+
+    (data / "mysql/user.frm").write_text("kept")
+    monkeypatch.setattr(Path, "rename", rename_as_overlayfs)
+    job = Job(values={"Folder": str(data.parent / "new"), "User": getpass.getuser()}, progress=print)
+
+    jobs.move_in(job, str(data))
+
+    assert "kept" == (data.parent / "new/data/mysql/user.frm").read_text()
+    assert [] == list(data.iterdir())
 
 
 def test_a_taken_port_points_to_the_distributions_server():
