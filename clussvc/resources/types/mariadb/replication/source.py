@@ -88,9 +88,8 @@ class ReplicationSource:
         if rule.count:
             settings.restore_variables(self._sql, settings.GUARDED)
             if self._status()["status"] == "OFF":
-                # It may be enabled, and have fallen back to asynchronous replication.
-                self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0")
-                self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 1")
+                # It may be enabled, and have fallen back to asynchronous replication. One statement, for a short gap.
+                self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0, rpl_semi_sync_master_enabled = 1")
         else:
             # First, because a waiting GRANT holds the locks of the account tables.
             self._sql.query("SET GLOBAL rpl_semi_sync_master_enabled = 0")
