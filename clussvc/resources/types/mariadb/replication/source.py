@@ -100,6 +100,9 @@ class ReplicationSource:
         """Poll the server and the replicas' nodes."""
         written = self._meter.written()
         position = self._position()
+        if self.rule.replicas and self._server.layout.is_full:
+            # The replica cannot get a half-written transaction. It must stay in sync, to take over.
+            raise ClusterError("disk-full", "the primary's disk is full")
         reports = self._collect()
         replicas = []
         for node, progress in reports.items():
