@@ -36,7 +36,7 @@ def installed(*, fresh: bool = False) -> tuple[Manifest, ...]:
             if word not in by_word and re.fullmatch(_WORD, word):
                 by_word[word] = _manifest(word, package, {*MODULES, *(other.object for other in by_word.values())})
             elif word in by_word and not by_word[word].is_built_in and by_word[word].package != package:
-                problem = f"has the same word in {by_word[word].package} as the package {package} has"
+                problem = f"is provided by two packages, {by_word[word].package} and {package}"
                 by_word[word] = by_word[word]._replace(help=_BROKEN_HELP, problem=problem)
         _installed = tuple(sorted(set(by_word.values()) - set(BUILT_IN)))
     return _installed

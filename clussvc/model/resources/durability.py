@@ -95,7 +95,7 @@ class Durability:
         """The name of the mode."""
         if self.asynchronous:
             return "asynchronous"
-        return f"synchronous ({f'any {self.count}' if self.count else 'all in sync'}{', strict' * self.strict})"
+        return f"synchronous ({f'any {self.count}' if self.count else 'waits for the in-sync replicas'}{', strict' * self.strict})"
 
     @property
     def remark(self) -> str:

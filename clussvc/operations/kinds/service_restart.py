@@ -72,7 +72,7 @@ def restart_service(run: Run, node: str) -> None:
         raise Failed(1460, message, "not-restarted")
     run.save(may_be_away=False)
     if reply["incarnation"] != before["incarnation"]:
-        message = f"The lease of {node} expired before its service was back, so its groups were restarted."
+        message = f"The lease of {node} expired before its service was back, so its groups were interrupted."
         raise Failed(5038, message, "restart-too-slow")
 
 

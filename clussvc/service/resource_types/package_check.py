@@ -8,7 +8,9 @@ from clussvc.packages import discovery
 
 def package_problems(node_name: str) -> list[Problem]:
     """Return a problem for each broken or ignored package. Each is imported in a process of its own."""
-    faults = {word: f"The word of {package} is taken or invalid" for word, package in discovery.ignored()}
+    faults = {
+        word: f"The command name of the package {package} is taken or invalid" for word, package in discovery.ignored()
+    }
     for manifest in discovery.installed(fresh=True):
         from clussvc.packages import guard
 

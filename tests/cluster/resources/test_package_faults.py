@@ -46,7 +46,7 @@ def test_a_package_checks_its_resources_and_may_be_reinstalled(cluster, director
     assert "there is no resource Cold" in report and "Install the package cached" in report
 
     reinstall("import nothing_like_this")
-    eventually(lambda: "fault on NODE1 and NODE2" in run("status"), "status names the broken type")
+    eventually(lambda: "different on NODE1 and NODE2" in run("status"), "status names the broken type")
     assert "nothing_like_this" in run("status")
     assert "was not checked by its type" in run("resource set Hot Shards=1")
 

@@ -21,10 +21,10 @@ from clussvc.model.monitor_messages import (
     SyncSetRequested,
 )
 from clussvc.model.resources.switchover import PrimaryView
+from clussvc.resources.sdk.sockets.service_client import NOT_FOUND, SOCKET_NAME
 from clussvc.resources.sdk.validation import call_check
 from clussvc.resources.types.ocf import clones, crm_shims
 from clussvc.resources.types.ocf.program import find_agent
-from clussvc.resources.types.ocf.service_client import NOT_FOUND, SOCKET_NAME
 from tests.adapters.resources.conftest import spec
 from tests.adapters.resources.types.ocf import test_ocf_agent
 from tests.adapters.resources.types.ocf.test_ocf_agent import TYPE, metadata, needs_agents
