@@ -95,7 +95,8 @@ class Durability:
         """The name of the mode."""
         if self.asynchronous:
             return "asynchronous"
-        return f"synchronous ({f'any {self.count}' if self.count else 'waits for the in-sync replicas'}{', strict' * self.strict})"
+        awaited = f"any {self.count}" if self.count else "waits for the in-sync replicas"
+        return f"synchronous ({awaited}{', strict' * self.strict})"
 
     @property
     def remark(self) -> str:

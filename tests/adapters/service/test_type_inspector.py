@@ -64,7 +64,7 @@ def test_installed_lists_third_party_types_and_their_errors(inspector):
 def test_a_check_may_print_raise_exit_or_hang(inspector, monkeypatch):
     assert inspector.problems("Odd", {"Does": "well"}) == []
     assert inspector.problems("odd", {"Does": "harm"}) == ["Does is 'harm'"]
-    assert inspector.problems("Odd", {"Does": "raise"}) == ["RuntimeError: no way"]
+    assert inspector.problems("Odd", {"Does": "raise"}) == ["the check of the type Odd raised RuntimeError: no way"]
     for does, limit_s, words in (("end", 60.0, "its process exited"), ("hang", 1.0, "no reply within 1 s")):
         with monkeypatch.context() as patch:
             patch.setattr(type_inspector, "REPLY_TIMEOUT_S", limit_s)

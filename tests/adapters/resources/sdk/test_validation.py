@@ -86,6 +86,8 @@ def test_ready_requires_the_script_and_fingerprints_it(tmp_path) -> None:
 
 def test_check_has_a_timeout() -> None:
     class Slow(ResourceType):
+        info = ResourceTypeInfo(name="Slow", description="A test.")
+
         @classmethod
         def check(cls, values):
             time.sleep(1)

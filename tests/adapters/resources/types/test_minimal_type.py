@@ -29,7 +29,7 @@ class Minimal(Incomplete):
 
 
 def install(monkeypatch, kind):
-    point = SimpleNamespace(name="Minimal", dist=None, load=lambda: kind)
+    point = SimpleNamespace(name="Minimal", module=__name__, dist=None, load=lambda: kind)
     monkeypatch.setattr(catalogue, "_points", lambda: (point,))
 
 

@@ -80,16 +80,17 @@ def test_a_primary_continues_its_term_or_never_commits_again(pair: Pair) -> None
     pair.answer(pair.driver.wait(SyncSetRequested))  # The new term.
     assert ONLINE is pair.driver.wait_state(pair.leader, ONLINE, FAILED).state
 
-    def removal(epoch: int) -> SyncSetRequested:
+    def removal(epoch: int, nodes=("NODE1",)) -> SyncSetRequested:
         """Return the request under this epoch, which may have arrived before the report of the resource's state."""
 
         def requests() -> list[SyncSetRequested]:
-            return [each for each in pair.driver.received(SyncSetRequested) if each.epoch == epoch and each.nodes]
+            received = pair.driver.received(SyncSetRequested)
+            return [request for request in received if (request.epoch, request.nodes) == (epoch, nodes)]
 
         wait_until(requests, f"the primary asks under epoch {epoch}")
-        assert ("NODE1",) == requests()[-1].nodes
         return requests()[-1]
 
+    pair.answer(removal(3, ("NODE1", "NODE2")))  # It first makes sure that it receives the log's answers.
     removal(3)
     suspend(pair)
     resume(pair, 4)
