@@ -7,7 +7,7 @@ decisions.
 Every heartbeat goes to each address of each peer on an internal network. On a network with more than two nodes it is
 also sent once by multicast. Peers report in their heartbeats where multicast arrived, and get no unicast copies there
 while it does. A network that does not carry multicast, or stops doing so, is therefore noticed within a few heartbeats.
-In a large cluster each peer gets its own short heartbeat by unicast instead (docs/decisions/short-heartbeats.md).
+In a large cluster each peer gets its own short heartbeat by unicast instead (docs/decisions/heartbeats.md).
 
 The tag is a message authentication code (SipHash, not HMAC) under a shared secret, and sequence numbers defeat a
 replay attack. Several internal networks give redundant links, like Corosync's redundant rings.

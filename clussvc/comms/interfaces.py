@@ -1,6 +1,6 @@
 """Network interface monitoring: link state, addresses, ping targets, and which peers are reachable at each address.
 
-The kernel reports link and address changes immediately (docs/decisions/netlink.md). The age of each peer's last
+The kernel reports link and address changes immediately (docs/decisions/resource-types.md). The age of each peer's last
 heartbeat at each address is polled from the C extension a few times per second. The core is notified only of changes,
 so a stable network costs it nothing. The core and the replicated log decide what a change means.
 

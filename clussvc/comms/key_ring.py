@@ -11,7 +11,7 @@ Files::
     links.pem           each authority signed by its predecessor, for administrators who know only the older one
     former.key          earlier secrets, oldest first, so that data encrypted with them stays readable
 
-Nodes that are one step apart can communicate. See docs/decisions/keys.md.
+Nodes that are one step apart can communicate. See docs/decisions/interfaces.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Left alone, the kernel would take seconds: TCP doubles its retransmission timeout with every loss, and a failed
 neighbour entry is asked for once per second. Heartbeats have no backoff, so the first one after a silence is the signal
-to resolve the peer's address and to replace a stalled connection (docs/decisions/reconnecting.md).
+to resolve the peer's address and to replace a stalled connection (docs/decisions/heartbeats.md).
 """
 
 from __future__ import annotations

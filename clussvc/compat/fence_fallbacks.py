@@ -1,6 +1,7 @@
 """Migration of the fence devices of release 0.2.0, which tried devices with the same Order one after the other.
 
-Distinct values of Order mean the same in every release. docs/decisions/fencing.md explains when they are assigned.
+Distinct values of Order mean the same in every release. docs/decisions/fencing.md explains why they are assigned only
+with proof. The functional level is no proof, because 0.3.0 uses the new meaning at level 1 too.
 """
 
 from __future__ import annotations

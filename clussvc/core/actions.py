@@ -118,7 +118,7 @@ class PrepareLastWill:
     """Prepare this boot's last will: a message that this incarnation has ended and runs no resources.
 
     It may be sent only after the service process has exited and every monitor has terminated all resources. The last
-    monitor then sends it (docs/decisions/last-wills.md).
+    monitor then sends it (docs/decisions/membership.md).
     """
 
     incarnation: int

@@ -1,4 +1,4 @@
-"""Full data directories in the core (docs/decisions/slow-and-full-disks.md).
+"""Full data directories in the core (docs/decisions/partial-faults.md).
 
 A node that cannot write normally leaves its groups to the others. In a *space shortage* too few others can write, so it
 keeps working on its reserved space, and that space is kept for failovers.

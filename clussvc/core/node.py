@@ -341,7 +341,7 @@ class NodeCore:
         fault = self._network.fault if context.phase is NodePhase.ASKING else ""
         return "; ".join(filter(None, (fault, phase)))
 
-    # --- in-place restart (docs/decisions/restart-in-place.md) ------------------------------------------------------
+    # --- in-place restart (docs/decisions/membership.md) --------------------------------------------------------------
 
     def restart_state(self, now_ms: int) -> RestartState | str:
         """Return the state from which a new core can replace this one, or the reason why that is not possible now.

@@ -1,7 +1,7 @@
 """Instances of parallel groups (clones): keeps their number and properties consistent with the parent group.
 
 A parallel group has no owner. Each of its instances is an ordinary group with its own owner, epoch, fail count and
-resources, so the same code enforces rule R1 for both (docs/decisions/parallel-groups.md). After every update that may
+resources, so the same code enforces rule R1 for both (docs/decisions/groups.md). After every update that may
 affect a parallel group, this module restores these invariants:
 
 * There is one instance for each possible owner, up to MaxInstances. There are none while the parent has no resources,

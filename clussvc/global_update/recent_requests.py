@@ -1,4 +1,4 @@
-"""The form in which ``Config.recent`` keeps refusals for a retry. See docs/decisions/messages.md.
+"""The form in which ``Config.recent`` keeps refusals for a retry. See docs/decisions/interfaces.md.
 
 Below functional level 3 it is the released sentence, which the configuration digest covers. From level 3 on, the digest
 covers only the code and the status. The message and its fields are kept beside them, and may differ between nodes.

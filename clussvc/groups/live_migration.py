@@ -1,6 +1,6 @@
 """Live migration: determines which node sends a running resource in a planned move, and which prepares to receive it.
 
-Nothing here permits a node to run a resource. Only the assignment does (docs/decisions/live-migration.md).
+Nothing here permits a node to run a resource. Only the assignment does (docs/decisions/groups.md).
 """
 
 from __future__ import annotations

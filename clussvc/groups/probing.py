@@ -1,6 +1,6 @@
 """Resource probes: decides which resources are probed on which nodes, and interprets the results.
 
-A probe detects a service that is already running outside the cluster (docs/decisions/probes.md).
+A probe detects a service that is already running outside the cluster (docs/decisions/groups.md).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The steady clock, on which leases and silences are measured (docs/decisions/clocks.md).
+"""The steady clock, on which leases and silences are measured (docs/decisions/heartbeats.md).
 
 It counts the time since boot including suspend, as CLOCK_BOOTTIME does, but a time daemon cannot change its rate. All
 processes of a machine read the same value. The kernel has no timers on it.

@@ -8,7 +8,7 @@ requires that. Nothing else changes a node's phase::
                                    +------ monitors clean -- RELEASING <---+ lease lost, or declared down
 
 An admission request is *open* from when the node makes it until its lease has a gap. Only an answer to the open request
-counts (docs/decisions/admission.md).
+counts (docs/decisions/membership.md).
 """
 
 from __future__ import annotations

@@ -56,7 +56,7 @@ from clussvc.model.states import HealthFault, NodePhase
 
 OTHER_NODES = NodeId(0)
 """The node of the last report in a short heartbeat. That report is a summary: every node without a report of its own
-has been silent for at most its ``silent_ms``. It is never evidence of a silence (docs/decisions/short-heartbeats.md).
+has been silent for at most its ``silent_ms``. It is never evidence of a silence (docs/decisions/heartbeats.md).
 """
 
 

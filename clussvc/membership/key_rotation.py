@@ -1,7 +1,7 @@
 """Key rotation: orders the three steps (trust the new keys, use them, forget the old ones) across the nodes.
 
 No node takes a step until all have taken the previous one. Any node may drive a rotation, several may do so at once,
-and one may continue where another stopped. See docs/decisions/keys.md.
+and one may continue where another stopped. See docs/decisions/interfaces.md.
 """
 
 from __future__ import annotations

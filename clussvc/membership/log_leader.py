@@ -28,7 +28,7 @@ class LogLeader:
     def newly_dead(self, config: Config, table: HeartbeatTable) -> NodeId | None:
         """Return the leader, once, if its last will has arrived, so that the log need not wait for it.
 
-        See docs/decisions/last-wills.md.
+        See docs/decisions/membership.md.
         """
         leader = config.nodes.get(self.node) if self.node is not None else None
         if (

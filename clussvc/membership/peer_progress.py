@@ -2,7 +2,7 @@
 
 Every heartbeat carries the sender's applied index, and a node applies only entries that are on its disk. If a new
 process reports a lower index than before, it either has not replayed its log yet or was reverted. The node can tell
-which once a peer reminds it of its earlier index (docs/decisions/reverted-nodes.md).
+which once a peer reminds it of its earlier index (docs/decisions/replicated-log.md).
 """
 
 from __future__ import annotations

@@ -214,7 +214,7 @@ def silence_needed_ms(config: Config, table: HeartbeatTable, member: Node) -> in
 def last_will_received(table: HeartbeatTable, member: Node) -> bool:
     """Return whether the last will of the node's current incarnation has arrived.
 
-    It proves that the service has exited and every monitor has terminated all resources (docs/decisions/last-wills.md).
+    It proves that the service has exited and every monitor has terminated all resources (docs/decisions/membership.md).
     """
     heartbeat = table.last(member.id)
     return (
@@ -236,7 +236,7 @@ def has_released(table: HeartbeatTable, member: Node) -> bool:
 
     The node reports this only for an incarnation in which it was active, and it can never resume that one. A new
     admission gives it another incarnation, after which the log refuses this NodeDown. It cannot report on an
-    incarnation that it has not read from the log (docs/decisions/unhealthy-nodes.md).
+    incarnation that it has not read from the log (docs/decisions/partial-faults.md).
     """
     heartbeat = table.last(member.id)
     return (
@@ -249,7 +249,7 @@ def has_released(table: HeartbeatTable, member: Node) -> bool:
 def _stuck_ms(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> int:
     """Return how long a restarted service has run without requesting admission, or 0 if it is too early to judge.
 
-    After the limit, the previous incarnation has provably ended and runs nothing (docs/decisions/restarted-service.md).
+    After the limit, the previous incarnation has provably ended and runs nothing (docs/decisions/membership.md).
     """
     received_ms = waiting_ms(table, member, now_ms)
     return received_ms if received_ms >= RESTART_GRACE_MS + config.timing.silence_ms() else 0

@@ -249,7 +249,7 @@ class Group:
     """A resource group, the unit of failover: resources that always run together on one node.
 
     A *parallel* group never has an owner. It is the parent of its instances, which are groups with their own owners and
-    epochs and which inherit its settings (docs/decisions/parallel-groups.md).
+    epochs and which inherit its settings (docs/decisions/groups.md).
     """
 
     id: GroupId
@@ -697,7 +697,7 @@ class Config:
 
     @property
     def fencing_breaks_ties(self) -> bool:
-        """Whether fencing takes the place of a witness (docs/decisions/fencing-tie-breaker.md)."""
+        """Whether fencing takes the place of a witness (docs/decisions/fencing.md)."""
         return self.fencing_tie_breaker and not self.witness.configured and self.quorum.kind is QuorumKind.MAJORITY
 
     @property

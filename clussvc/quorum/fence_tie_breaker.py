@@ -1,4 +1,4 @@
-"""Fencing as the tie-breaker of two nodes (docs/decisions/fencing-tie-breaker.md), like Corosync's ``two_node``.
+"""Fencing as the tie-breaker of two nodes (docs/decisions/fencing.md), like Corosync's ``two_node``.
 
 It takes the place of the witness: the log opens it for one voters version, and the decision drops the peer's vote. No
 shared register keeps the two nodes from deciding differently, so two rules do:

@@ -6,7 +6,7 @@ offer wins. The *chosen* node starts the log of a new generation from its state,
 that has missed a quorum change.
 
 Nothing is decided until all have offered, because an acknowledged entry may exist on only one listed node. Entries on
-none of them are lost (docs/decisions/forced-quorum.md).
+none of them are lost (docs/decisions/change-of-quorum.md).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Non-voting nodes (``NodeWeight=0``): they run groups under the voters' leases, and never count for quorum.
 
 The property only states what the administrator wants. The coordinator first removes the node's vote, by the same single
-step as for an eviction, and then its membership of the Raft log (docs/decisions/non-voting-nodes.md).
+step as for an eviction, and then its membership of the Raft log (docs/decisions/membership.md).
 """
 
 from __future__ import annotations

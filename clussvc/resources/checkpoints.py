@@ -1,7 +1,7 @@
 """Checkpoints: configuration files and directories that are replicated with a resource.
 
 A checkpoint holds the latest contents of one path. It is saved whenever the path changes while the resource is online,
-and restored on the next node before the resource comes online there (docs/decisions/checkpoints.md). This module
+and restored on the next node before the resource comes online there (docs/decisions/groups.md). This module
 validates paths, computes the size limits, and builds the description that the resource monitor receives.
 """
 

@@ -1,6 +1,6 @@
 """In-place restart (hot restart): the service re-executes the installed program and keeps its monitors as children.
 
-See docs/decisions/restart-in-place.md.
+See docs/decisions/membership.md.
 
 It allows an in-place upgrade with zero downtime for the resources.
 """

@@ -1,4 +1,4 @@
-"""Clone check: keeps a copy of a running node from starting (docs/decisions/reverted-nodes.md).
+"""Clone check: keeps a copy of a running node from starting (docs/decisions/replicated-log.md).
 
 A detected clone is marked in its data directory, so that it does not take the node's place when the original reboots.
 """

@@ -153,7 +153,7 @@ def reset_log(file: NodeConfig, bootstrap: Bootstrap) -> tuple[Bootstrap, str]:
 def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
     """Set aside this node's log and database if the other nodes have continued without their contents.
 
-    The node then starts like a joining one, and has no vote until it is admitted (docs/decisions/reverted-nodes.md). If
+    The node then starts like a joining one, and has no vote until it is admitted (docs/decisions/replicated-log.md). If
     this is interrupted, the next start finishes it.
     """
     mark = file.data / OVERRULED_NAME

@@ -1,6 +1,6 @@
 """Disaster recovery from a backup: an empty machine becomes one of the backup's nodes and the only voter.
 
-This is a forced start (docs/decisions/forced-quorum.md) from the backup's configuration. The other lost nodes join
+This is a forced start (docs/decisions/change-of-quorum.md) from the backup's configuration. The other lost nodes join
 again instead. Their new node ids free them from the votes, checkpoints and synchronous sets of the old ones.
 """
 

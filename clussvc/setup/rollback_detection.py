@@ -9,7 +9,7 @@ A reverted node has forgotten votes that it cast and log entries that it acknowl
   holds the id with which it was last used.
 * Once a rollback is detected, the file ``forgotten`` records it until the node has caught up.
 
-Other nodes also report what they remember of this one (docs/decisions/reverted-nodes.md). If too many other nodes were
+Other nodes also report what they remember of this one (docs/decisions/replicated-log.md). If too many other nodes were
 reverted and have continued without what this node knows, it discards its own log (``overruled``) and adopts theirs.
 
 This loss of state is known as amnesia.

@@ -1,1 +1,1 @@
-"""The web console: a separate process that uses the same API as the commands (docs/decisions/console.md)."""
+"""The web console: a separate process that uses the same API as the commands (docs/decisions/interfaces.md)."""

@@ -339,7 +339,7 @@ class RaftNode:
         self._compact_if_due()
         self._update_learners()
         # Entries that this node reports as applied must be on its disk, because the other nodes check that
-        # (docs/decisions/reverted-nodes.md).
+        # (docs/decisions/replicated-log.md).
         self._guard.acknowledge()
         self._set_step_down_timeout()
         # Membership entries take effect when they are appended. If the library applied them again in this tick, it
@@ -356,7 +356,7 @@ class RaftNode:
         if self._guard.reverted and self._state_machine.readmitted:
             # The admission was written after this node was reverted, and a majority without it has stored that entry.
             # So everything it may have acknowledged earlier is in the log up to there, or will never be committed
-            # (docs/decisions/reverted-nodes.md).
+            # (docs/decisions/replicated-log.md).
             self._guard.mark_recovered()
         self._guard.flush()
         self._proposals.settle()

@@ -1,4 +1,4 @@
-"""Enforcement of group dependencies and limits in the replicated log (docs/decisions/group-dependencies.md).
+"""Enforcement of group dependencies and limits in the replicated log (docs/decisions/groups.md).
 
 A constrained group starts only after AllowStart, which is refused unless its requirements are met at that index of the
 log. The update that ends a firm requirement also stops the dependents, by giving them a pending move. No node can

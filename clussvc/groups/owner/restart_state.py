@@ -1,4 +1,4 @@
-"""State handed to the re-executed service in an in-place restart (docs/decisions/restart-in-place.md).
+"""State handed to the re-executed service in an in-place restart (docs/decisions/membership.md).
 
 It holds only what the core already knew. The new process continues as if the old one had been paused meanwhile.
 """

@@ -3,7 +3,7 @@
 A mistyped property value fails on every node, and each failover interrupts the rest of the group. A resource is
 therefore *unproven* from its creation, and from each change of its private properties, until it has run with those
 values. If an unproven resource cannot start while its group serves clients, its failure does not move the group
-(docs/decisions/checking-changes.md).
+(docs/decisions/groups.md).
 
 ``Resource.unproven`` in the configuration is the number of the change that has yet to be proven, or 0.
 ``LocalResource.unproven`` is the owner's flag for the same condition.

@@ -21,7 +21,7 @@ Every decision carries its reason as text, which goes through the replicated log
 decisions are applied, planning again yields nothing new, except for halted and waiting groups.
 
 A parallel group is not planned itself. Its instances are planned like other groups, but never two on one node
-(docs/decisions/parallel-groups.md).
+(docs/decisions/groups.md).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Minimal netlink client (docs/decisions/netlink.md).
+"""Minimal netlink client (docs/decisions/resource-types.md).
 
 A dump that does not fit into one message is read in several steps, and may change in between. Entries that existed
 throughout may then be missing. The kernel flags such a dump (NLM_F_DUMP_INTR), and this module discards and repeats it.

@@ -4,7 +4,7 @@ A reset is obeyed only with the exact sequence number, which was lost with the f
 unacceptable segment with an ACK that contains this number (RFC 9293, section 3.10.7.4), and our kernel answers that ACK
 with a valid reset. If the kernel does have the connection, it ignores the ACK. A tickle carries no data and no reset.
 
-There are two kinds; docs/decisions/reset-connections.md gives the reasons.
+There are two kinds, because a firewall may drop either, and older kernels limit their answers to a SYN-ACK:
 
 - A plain ACK, which connection tracking usually finds invalid if it knows the connection, and records in the wrong
   direction if it does not.

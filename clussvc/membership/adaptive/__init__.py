@@ -1,1 +1,1 @@
-"""Adaptive timing: the profile ``auto``, and reports of stalls (docs/decisions/adaptive-timing.md)."""
+"""Adaptive timing: the profile ``auto``, and reports of stalls (docs/decisions/timing-profiles.md)."""

@@ -1,4 +1,4 @@
-"""The values that the logs of resources consist of. docs/decisions/resource-logs.md has the design."""
+"""The values that the logs of resources consist of. docs/decisions/resource-types.md has the design."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """A deployment: new values for groups, rolled out one instance at a time, and reverted if an instance fails.
 
 The first step stores the new values, and pins the old ones on the instances. Its undo is the whole revert, which is a
-rollout of the previous revision to the instances that were touched. See docs/decisions/deployments.md.
+rollout of the previous revision to the instances that were touched. See docs/decisions/operations.md.
 """
 
 from __future__ import annotations

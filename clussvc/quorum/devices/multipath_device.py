@@ -3,7 +3,7 @@
 The kernel needs seconds to give up a silent path, which is longer than a disk lease. This adapter therefore chooses the
 path itself, and leaves one that is silent while another answers. Only the path in use has the node's key. The key moves
 to the next path by a preemption, which fails if the node itself has been preempted, and which also makes the disk
-reject whatever is still under way on the old path. See docs/decisions/multipath.md.
+reject whatever is still under way on the old path. See docs/decisions/disks.md.
 """
 
 from __future__ import annotations

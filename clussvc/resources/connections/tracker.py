@@ -6,7 +6,7 @@ The owner tickles orphans, and offers them to the other possible owners together
 second failover finds them. Another node that has orphans offers them to the owner.
 
 A wrong guess is harmless. A live connection is never tickled, and a client answers a tickle for a closed one with a
-reset that nobody reads. See docs/decisions/reset-connections.md.
+reset that nobody reads. See docs/decisions/network-services.md.
 """
 
 from __future__ import annotations

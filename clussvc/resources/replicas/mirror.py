@@ -7,7 +7,7 @@ records the *in-sync set*: the nodes that may mount the disk. The rules here kee
 
 The owner therefore removes the peer from the set before it releases held writes, and adds it only while DRBD would hold
 them again. A node outside the set connects only to a running owner, and is the one that is overwritten.
-docs/decisions/mirrored-disk.md has the argument.
+docs/decisions/disks.md has the argument.
 
 This module is pure. The caller reads DRBD's state, performs the one step that it gets, and reads the state again.
 """

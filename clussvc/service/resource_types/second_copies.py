@@ -1,6 +1,6 @@
 """Second copies: keeps this node's start guards up to date, and probes it for services that the cluster runs elsewhere.
 
-A copy is reported and never stopped (docs/decisions/probes.md).
+A copy is reported and never stopped (docs/decisions/groups.md).
 """
 
 from __future__ import annotations

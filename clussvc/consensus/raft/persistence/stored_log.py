@@ -1,7 +1,7 @@
 """Offline access to a node's Raft log: read it, or initialise a new one, without joining the cluster.
 
 All entries are included, whether or not they are known to be committed. Forced quorum must lose none of them
-(docs/decisions/forced-quorum.md), and diagnostics show everything.
+(docs/decisions/change-of-quorum.md), and diagnostics show everything.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Raft learners: nodes that receive the log without being members of it (docs/decisions/non-voting-nodes.md).
+"""Raft learners: nodes that receive the log without being members of it (docs/decisions/membership.md).
 
 A learner counts for no election, commit or leader lease, so adding or losing one needs no agreement. The leader passes
 it to the library as a read-only node.

@@ -1,4 +1,4 @@
-"""Sync times of the members' disks, which extend the timeouts of Raft (docs/decisions/slow-and-full-disks.md).
+"""Sync times of the members' disks, which extend the timeouts of Raft (docs/decisions/partial-faults.md).
 
 A node neither sends nor answers while it syncs its journal. Each node therefore measures its syncs and reports slow
 ones to the others. On fast disks, nothing is sent and every allowance is zero.

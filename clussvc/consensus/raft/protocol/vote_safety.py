@@ -1,6 +1,6 @@
 """Voting rules for a node that was reverted to an earlier state, such as a backup or VM snapshot.
 
-Such a node's votes and acknowledgements, and the leases based on them, are void (docs/decisions/reverted-nodes.md). So
+Such a node's votes and acknowledgements, and the leases based on them, are void (docs/decisions/replicated-log.md). So
 that leaders of every release respect this, the node never acknowledges entries: its replies only give the index to
 continue from.
 """

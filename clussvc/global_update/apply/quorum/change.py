@@ -170,7 +170,7 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
 
     All nodes ignore later entries of that log. The next generation's log starts from the resulting state
     (docs/decisions/change-of-quorum.md). ``anew`` starts a new log without changing the quorum model
-    (docs/decisions/forced-quorum.md).
+    (docs/decisions/change-of-quorum.md).
     """
     before = config.quorum
     if wanted.generation != before.generation + 1 or voters_version != config.voters_version:

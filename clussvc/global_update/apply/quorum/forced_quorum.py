@@ -1,4 +1,4 @@
-"""Forced quorum: the configuration with a new log generation and new voters (docs/decisions/forced-quorum.md).
+"""Forced quorum: the configuration with a new log generation and new voters (docs/decisions/change-of-quorum.md).
 
 This is not an update in any log. It is applied when an administrator starts the service with forced quorum.
 """

@@ -81,7 +81,7 @@ def _arbiter(config: Config) -> str:
 def closed_for_new_process(config: Config) -> Config:
     """Close the fencing tie-breaker, because a node is admitted with a new service process.
 
-    Only one process on each node may decide for a version (docs/decisions/fencing-tie-breaker.md).
+    Only one process on each node may decide for a version (docs/decisions/fencing.md).
     """
     if config.fencing_breaks_ties and config.witness_open:
         return replace(config, voters_version=config.voters_version + 1)

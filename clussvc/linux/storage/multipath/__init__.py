@@ -1,1 +1,1 @@
-"""dm-multipath devices, and persistent reservations on their paths. See docs/decisions/multipath.md."""
+"""dm-multipath devices, and persistent reservations on their paths. See docs/decisions/disks.md."""

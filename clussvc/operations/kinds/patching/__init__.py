@@ -1,4 +1,4 @@
-"""Patching: updates and reboots the nodes one at a time (docs/decisions/patching.md).
+"""Patching: updates and reboots the nodes one at a time (docs/decisions/operations.md).
 
 No step has an undo. After a failure or a cancellation, the clean-up returns the current node to service if it can.
 """

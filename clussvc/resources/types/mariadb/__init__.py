@@ -1,1 +1,1 @@
-"""Replicated MariaDB (docs/decisions/mariadb.md). The package uses only the public interface, ``clussvc.plugin``."""
+"""Replicated MariaDB (docs/decisions/databases.md). The package uses only the public interface, ``clussvc.plugin``."""

@@ -1,7 +1,7 @@
 """MariaDB Replica resource type: one server of a replicated MariaDB database, with its data on a local disk.
 
 The resource belongs in a parallel group. Its server always starts read-only, and a MariaDB Primary resource promotes
-one of them. A node without data clones the primary. docs/decisions/mariadb.md explains the design.
+one of them. A node without data clones the primary. docs/decisions/databases.md explains the design.
 """
 
 from __future__ import annotations

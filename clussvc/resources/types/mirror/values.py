@@ -1,4 +1,4 @@
-"""Names and values of mirrored disks (docs/decisions/mirrored-disk.md)."""
+"""Names and values of mirrored disks (docs/decisions/disks.md)."""
 
 from __future__ import annotations
 

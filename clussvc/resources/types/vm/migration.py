@@ -1,4 +1,4 @@
-"""Live migration of a virtual machine, source and destination side. See docs/decisions/live-migration.md.
+"""Live migration of a virtual machine, source and destination side. See docs/decisions/groups.md.
 
 The two sides communicate through the replicated log, in a secret property: ``awaited EPOCH KEY ADDRESS PORT``, then
 ``sent EPOCH KEY``. Each receiving QEMU has a new key, which also encrypts the memory in transit. Its random part is

@@ -2,7 +2,7 @@
 
 ``nsupdate`` queries the given server for the zone's SOA record, and authenticates to ``DNS/`` plus the primary server
 in that record. A domain controller names itself there. Queries are not signed, so verifying records needs no ticket.
-See docs/decisions/secure-dns-updates.md.
+See docs/decisions/network-services.md.
 """
 
 from __future__ import annotations
