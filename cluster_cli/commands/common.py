@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 from collections.abc import Mapping, Sequence
@@ -9,6 +10,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import R
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
@@ -148,6 +150,19 @@ def wait_for_outcome(
     several = about and not alone
     reason = polling.describe_pending(operation.split()[1], answer["open"], answer["of"]) if several else answer["why"]
     return WaitState(answer["progress"]), reason
+
+
+def wait_for_membership(session: Session) -> None:
+    """With --wait or --timeout, wait until the service has started and its node is a member."""
+    if session.waits:
+        session.wait(lambda: _is_member(session), session.timeout_s)
+
+
+def _is_member(session: Session) -> WaitState:
+    with contextlib.suppress(ClusterError, CommandRefused):
+        if session.call(api.node.local(), fresh=True)["state"] in ("Up", "Paused"):
+            return WaitState.DONE
+    return WaitState.PENDING
 
 
 def after_start(session: Session, groups: Sequence[str], screen: Screen) -> Screen:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import getpass
 import platform
 from collections.abc import Mapping
@@ -10,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc import api
-from clussvc.admin.client import CERTIFICATE_FILES, CommandRefused, certificate_end, certificate_folder
+from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
@@ -19,7 +18,7 @@ from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import FILE, TEXT, Choice, Word
 from cluster_cli.output import render
 from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session, WaitState
+from cluster_cli.session import CommandFailed, Session
 
 _NAME: Final = argument("name", TEXT)
 
@@ -33,8 +32,7 @@ def create_certificate(session: Session, name: str, role: str | None, given: str
 
     With --wait, the command first waits until the node is a member.
     """
-    if session.waits:
-        session.wait(lambda: _is_member(session), session.timeout_s)
+    common.wait_for_membership(session)
     issued = session.call(api.cluster.make_admin_certificate(name, role or "read-only"))
     if given == "-":
         return Screen(text=render.as_json(issued), data=issued)
@@ -123,13 +121,6 @@ def _sessions(session: Session, title: str, answer: Mapping[str, Any]) -> Screen
 def _status(certificate: Mapping[str, object]) -> str:
     """Return the status of a recorded certificate. Nodes of earlier releases do not report ``expired``."""
     return "Revoked" if certificate["revoked"] else "Expired" if certificate.get("expired") else "Valid"
-
-
-def _is_member(session: Session) -> WaitState:
-    with contextlib.suppress(ClusterError, CommandRefused):
-        if session.call(api.node.local(), fresh=True)["state"] in ("Up", "Paused"):
-            return WaitState.DONE
-    return WaitState.PENDING
 
 
 def save_certificate(issued: Mapping[str, Any], given: str | None) -> Path:

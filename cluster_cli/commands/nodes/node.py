@@ -90,9 +90,13 @@ def name_or_local(session: Session, name: str | None) -> str:
 @flag("--ssh", "Validate these machines and make them nodes, as root over ssh.")
 @option("--valid-for", SECONDS, "How long the tokens are valid; 1h by default.")
 def add(session: Session, name: Sequence[str], ssh: bool, valid_for: int | None) -> Screen:
-    """Print the command with which each new machine joins."""
+    """Print the command with which each new machine joins.
+
+    With --wait, the command first waits until this node is a member.
+    """
     if ssh and valid_for:
         raise UsageError("--valid-for cannot be combined with --ssh.")
+    common.wait_for_membership(session)
     return commands.setup.add_over_ssh(session, name) if ssh else commands.setup.join_tokens(session, name, valid_for)
 
 

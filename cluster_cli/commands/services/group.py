@@ -79,6 +79,7 @@ def logs(
 @properties.SETTINGS
 @option("--template", TEMPLATE, "Also create the resources of a whole service; see 'cluster template list'.")
 @option("--node", NODE, "The group's first owner.")
+@flag("--start", "With --template: also start the group, unless it fails validation.")
 @properties.SECRETS
 def create(
     session: Session,
@@ -86,10 +87,11 @@ def create(
     settings: Sequence[Assigned],
     template: str | None = None,
     node: str | None = None,
+    start: bool = False,
     secret: Sequence[str] = (),
     secret_files: Sequence[str] = (),
 ) -> Screen:
-    """Create a group, which stays offline.
+    """Create a group, which stays offline unless --start is given.
 
     NAME=VALUE sets a property of the group or a value of the template.
     """
@@ -98,7 +100,10 @@ def create(
     values = properties.of_new_object("group", settings, secret, secret_files)
     if template:
         given = {one.name.casefold(): one.text for one in values.private}
-        return group_creation.from_template(session, group, node, values._replace(private=()), template, given)
+        values = values._replace(private=())
+        return group_creation.from_template(session, group, node, values, template, given, start=start)
+    if start:
+        raise UsageError("--start needs --template, because an empty group has nothing to start.")
     # Without a template, an unknown name counts as a common property, so that the service refuses a typing mistake.
     unknown = [one for one in values.private if one.name not in values.secret]
     secrets = [one for one in values.private if one.name in values.secret]

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from dataclasses import replace
+from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.suggestions import command
+from cluster_cli import commands
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.secret_values import Values
 from cluster_cli.output import tables
 from cluster_cli.output.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
 PLACED_WAIT_S: Final = 2.0
 """How long the command waits for the new group's first owner. If no node is up, it stays without one."""
@@ -29,7 +31,14 @@ def empty(session: Session, name: str, node: str | None, values: Values) -> Scre
 
 
 def from_template(
-    session: Session, name: str, node: str | None, values: Values, template: str, given: Mapping[str, str]
+    session: Session,
+    name: str,
+    node: str | None,
+    values: Values,
+    template: str,
+    given: Mapping[str, str],
+    *,
+    start: bool = False,
 ) -> Screen:
     """Create a group with a whole service. ``given`` has the template's values, which ``values.secret`` may name."""
     secrets = [given.get(secret.casefold(), "") for secret in values.secret]
@@ -38,9 +47,25 @@ def from_template(
     resources = secret_values.marked_by_value(_resources(session, name, template, given), secrets)
     session.progress(f"Creating resource group '{name}'...\n")
     session.change_many([api.group.create(name, node), *resources, *_properties(name, values)])
+    if start and session.whatif:
+        session.change(api.group.online(name))
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
     others = [change.argument("name") for change in resources if change.is_a(api.group.create)]
-    return _created_screen(session, name, others)
+    findings = _findings(session, [name, *others])
+    if not start:
+        return _created_screen(session, name, findings)
+    if any(finding["level"] == "fail" for finding in findings):
+        failure = f"Group '{name}' was created, but not started, because it failed validation."
+        return replace(_created_screen(session, name, findings), status=STATUS_RESOURCE_FAILED, failure=failure)
+    for finding in findings:
+        # The template's other groups are starting now, which is no longer news when this command returns.
+        if finding["level"] == "warning" and finding.get("code") != "group-starting":
+            session.note(finding["text"])
+    return commands.group.start(session, name, all_=False, node=None, on=None)
+
+
+def _findings(session: Session, groups: Sequence[str]) -> Sequence[Mapping[str, Any]]:
+    return session.call(api.insight.validate([*groups])) if session.has_insight else []
 
 
 def _properties(name: str, values: Values) -> list[Change]:
@@ -62,11 +87,10 @@ def _resources(session: Session, name: str, template_name: str, given: Mapping[s
     return templates.with_mirror(session, changes, given)
 
 
-def _created_screen(session: Session, name: str, other_groups: Sequence[str]) -> Screen:
+def _created_screen(session: Session, name: str, findings: Sequence[Mapping[str, Any]]) -> Screen:
     """Show the group, its resources, the validation findings, and the next step."""
     groups = session.call(api.group.status(name))
     resources = [row for row in session.call(api.resource.status()) if row["group"].casefold() == name.casefold()]
-    findings = session.call(api.insight.validate([name, *other_groups])) if session.has_insight else []
     advice = "Bring it online with: {start}. Check again with: {check}"
     if any(finding["level"] == "fail" for finding in findings):
         advice = "Fix the problems above, and check again with: {check}. Then bring it online with: {start}"
