@@ -77,14 +77,6 @@ def test_error_codes_in_the_prose_of_disaster_recovery_exist() -> None:
     assert codes <= constants()
 
 
-def test_manual_lists_every_exit_code_of_the_guides() -> None:
-    listed = {row[1] for row in table_rows(MANUAL, "exit code", "status")}
-    guides = [path for path in PAGES if path.parent.name != "man"]
-    used = {row[0] for path in guides for row in table_rows(path, "status", "exit code")}
-    assert used
-    assert used <= listed
-
-
 def test_manual_names_every_object_option_and_abbreviation() -> None:
     text = MANUAL.read_text()
     for spec in OBJECTS.values():

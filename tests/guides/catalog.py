@@ -130,12 +130,20 @@ SHARED_DISK_DATABASE = Guide(
 GUIDES = (
     LAB,
     QUICKSTART,
-    on_quickstart("getting-started/your-application.md"),
+    on_quickstart(
+        "getting-started/your-application.md",
+        needs=("psql", "/usr/lib/postgresql"),
+        substitutions={"deploy hello.yaml": "deploy hello.yaml --min-healthy 1s"},
+    ),
     on_quickstart("operations/moving-groups.md"),
     on_quickstart("operations/maintenance.md"),
     on_quickstart("operations/changing-properties.md"),
     on_quickstart("operations/configuration-as-code.md"),
-    on_quickstart("operations/deployments.md"),
+    on_quickstart(
+        "operations/deployments.md",
+        substitutions={"cluster deploy farm.yaml": "cluster deploy farm.yaml --min-healthy 1s"}
+        | {command: f"{command} --min-healthy 1s" for command in ("CurrentDirectory=/usr/share", "rollback FARM")},
+    ),
     on_quickstart("operations/explain-and-simulate.md"),
     on_quickstart("operations/logs.md", substitutions={"--for 10min": "--for 1s"}),
     on_quickstart("operations/web-console.md"),
@@ -159,7 +167,7 @@ GUIDES = (
     on_quickstart("how-to/parallel-groups.md"),
     on_quickstart("how-to/group-dependencies.md"),
     on_quickstart("how-to/capacity.md"),
-    on_quickstart("how-to/applications.md"),
+    on_quickstart("how-to/applications.md", substitutions={"deploy site.yaml": "deploy site.yaml --min-healthy 1s"}),
     on_quickstart(
         "how-to/ocf-agents.md",
         needs=("/usr/lib/ocf/resource.d/heartbeat",),
