@@ -167,7 +167,11 @@ class Follower:
         except OSError as error:
             self._problem = f"it cannot reach port {layout.peer_port} on {leader.node}: {error}"
             raise
-        return bool(ends) and not layout.reset_mark.exists() and History.parse(answer["history"]).contains(ends)
+        theirs = History.parse(answer["history"])
+        is_ancestor = bool(ends) and not layout.reset_mark.exists() and theirs.contains(ends)
+        if not is_ancestor and not self._problem:
+            self._resource.log_warning(f"this server has the GTIDs {ends}, and {leader.node} has {theirs}")
+        return is_ancestor
 
     def _source(self, leader: Primary) -> Source:
         acknowledges = self._acknowledges

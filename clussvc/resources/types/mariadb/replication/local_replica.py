@@ -52,6 +52,7 @@ class LocalReplica:
         self._rule = CommitRule(count=1)
         self._clone_failures = self._rebuilds = 0
         self._clone_at_s = 0.0
+        self._old_term_has_ended = False
         self._stopping = threading.Event()
         self._listener = Listener(layout.peer_port, lambda: self.layout.secret, self._serve)
 
@@ -121,7 +122,10 @@ class LocalReplica:
         if (address := self._primary_address) and not is_in_sync(self._resource):
             with contextlib.suppress(OSError):
                 return Recovery.COMMIT if ask_primary(self.layout, address)["forced"] else Recovery.TRUNCATE
-        is_chosen = self._resource.primary_address and not self._primary_address
+        # Right after the crash, the Raft log still names this node. Only a later election means that it was chosen.
+        is_named = bool(self._resource.primary_address) and not self._primary_address
+        self._old_term_has_ended |= not is_named
+        is_chosen = is_named and self._old_term_has_ended
         return Recovery.COMMIT if is_chosen or time.monotonic() > deadline_s else None
 
     def _start_server(self, *, truncate: bool) -> None:

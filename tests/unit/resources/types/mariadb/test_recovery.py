@@ -1,0 +1,28 @@
+"""How a crashed primary decides whether to drop the transactions that no replica has."""
+
+import math
+from types import SimpleNamespace
+
+from clussvc.resources.types.mariadb.replication import local_replica
+from clussvc.resources.types.mariadb.replication.local_replica import LocalReplica, Recovery
+
+OWN, PEER = "192.0.2.1", "192.0.2.2"
+
+
+def choices(tmp_path, monkeypatch, *primary_addresses):
+    monkeypatch.setattr(local_replica, "Listener", lambda *_: None)
+    monkeypatch.setattr(local_replica, "is_in_sync", lambda _: False)
+    monkeypatch.setattr(local_replica, "ask_primary", lambda *_: {"forced": False})
+    resource = SimpleNamespace(peer_addresses=[("NODE2", PEER)])
+    replica = LocalReplica(resource, SimpleNamespace(peer_port=0, primary_mark=tmp_path))
+    for address in primary_addresses:
+        resource.primary_address = address
+        yield replica._choose_recovery(deadline_s=math.inf)
+
+
+def test_a_restart_that_is_faster_than_the_failover_waits_for_the_successor(tmp_path, monkeypatch):
+    assert [None, None, Recovery.TRUNCATE] == list(choices(tmp_path, monkeypatch, OWN, "", PEER))
+
+
+def test_a_primary_that_is_elected_again_keeps_everything(tmp_path, monkeypatch):
+    assert [None, None, Recovery.COMMIT] == list(choices(tmp_path, monkeypatch, OWN, "", OWN))
