@@ -36,6 +36,7 @@ import structlog
 from clussvc import api
 from clussvc.admin.checks.change_effects import problem_notes
 from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
+from clussvc.admin.checks.eviction import eviction_notes
 from clussvc.admin.checks.locks import deletion_refusal, deployment_refusal, lock_notes
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.probes import start_refusal
@@ -436,6 +437,7 @@ class Handler:
             refusal = refusal or start_refusal(self.access, proposed, self.notes)
             self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
             self.notes += lock_notes(self.config, proposed)
+            self.notes += eviction_notes(self.config, proposed)
             self.notes += switchover_notes(self.config, proposed)
             self.notes += indirect_stop_notes(self.config, proposed, wall_ms())
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.

@@ -1,0 +1,26 @@
+"""Note on the settings that the eviction of a node deletes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from clussvc.global_update.updates import EvictNode, Update
+from clussvc.groups.impact.losses import listed
+from clussvc.model.config import Config
+
+
+def eviction_notes(config: Config, update: Update) -> Iterator[str]:
+    """Yield a note that names the owner lists and fence devices of a node that is about to be evicted."""
+    node = config.nodes.get(update.node) if isinstance(update, EvictNode) else None
+    if node is None or node.up:
+        return
+    groups = [group for group in config.groups.values() if group.instance_of is None]
+    resources = [resource for resource in config.resources.values() if resource.instance_of is None]
+    settings = {
+        "preferred owner of": [group.name for group in groups if node.id in group.preferred_owners],
+        "possible owner of": [resource.name for resource in resources if node.id in (resource.possible_owners or ())],
+        "fence devices": [device.name for device in config.fence_devices.values() if device.node == node.id],
+    }
+    lost = "; ".join(f"{label} {listed(names)}" for label, names in settings.items() if names)
+    if lost:
+        yield f"The eviction deletes these settings of {node.name}: {lost}. If you add the node back, set them again."
