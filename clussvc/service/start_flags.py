@@ -53,7 +53,7 @@ class StartFlags:
             other = "forcequorum" if self.forcequorum else "resetquorumlog"
             raise ClusterError(
                 "switch-refused",
-                f"/{self.observer_flag} is read-only, but /{other} changes the log; give only one of them",
+                f"--{self.observer_flag} is read-only, but --{other} changes the log; give only one of them",
             )
 
 

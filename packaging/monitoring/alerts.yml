@@ -24,7 +24,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: No node of {{ $labels.cluster }} that is reachable has quorum
-          description: "No resources are running. 'cluster /quorum' on any node shows which votes are missing."
+          description: "No resources are running. 'cluster quorum show' on any node shows which votes are missing."
 
       - alert: ClussvcSilent
         expr: count by (cluster) (last_over_time(clussvc_quorate[1d])) unless count by (cluster) (clussvc_quorate)
@@ -63,7 +63,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: Group {{ $labels.group }} of {{ $labels.cluster }} has no replica in sync and cannot fail over
-          description: "'cluster /health' shows the cause for each replica."
+          description: "'cluster status' shows the cause for each replica."
 
       - alert: ClussvcReplicaOutOfSync
         expr: |
@@ -74,7 +74,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The replica of {{ $labels.group }} on {{ $labels.node }} of {{ $labels.cluster }} is out of sync
-          description: "'cluster /health' shows the cause."
+          description: "'cluster status' shows the cause."
 
       - alert: ClussvcReplicaLags
         expr: |
@@ -184,7 +184,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }} has been paused for hours
-          description: "'cluster node {{ $labels.node }} /resume' resumes it."
+          description: "'cluster node resume {{ $labels.node }}' resumes it."
 
       - alert: ClussvcReleasesMixed
         expr: count by (cluster) (count by (cluster, version) (clussvc_build_info)) > 1
@@ -208,7 +208,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Group {{ $labels.group }} of {{ $labels.cluster }} is degraded
-          description: "'cluster /health' shows the cause and the next step."
+          description: "'cluster status' shows the cause and the next step."
 
       - alert: ClussvcMaintenanceLong
         expr: max by (cluster, group) (clussvc_group_maintenance and on (cluster, instance) clussvc_quorate == 1) == 1
@@ -224,7 +224,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Group {{ $labels.group }} of {{ $labels.cluster }} does not use its changed properties yet
-          description: "'cluster group {{ $labels.group }} /restart' applies them."
+          description: "'cluster group restart {{ $labels.group }}' applies them."
 
       - alert: ClussvcDiskNearlyFull
         expr: min by (cluster, group, resource) (clussvc_disk_free_bytes / clussvc_disk_size_bytes) < 0.1

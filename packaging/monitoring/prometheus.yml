@@ -1,4 +1,4 @@
-# An example: all nodes of one cluster, after 'cluster /priv MetricsPort=9345'. Keep alerts.yml next to this file.
+# An example: all nodes of one cluster, after 'cluster config set MetricsPort=9345'. Keep alerts.yml beside it.
 scrape_configs:
   - job_name: clussvc
     scrape_interval: 15s

@@ -41,7 +41,7 @@ tests:
           - exp_labels: {cluster: C, severity: page}
             exp_annotations:
               summary: No node of C that is reachable has quorum
-              description: "No resources are running. 'cluster /quorum' on any node shows which votes are missing."
+              description: "No resources are running. 'cluster quorum show' on any node shows which votes are missing."
       - eval_time: 5m
         alertname: ClussvcGroupNotOnline
         exp_alerts:
@@ -123,14 +123,14 @@ tests:
           - exp_labels: {cluster: C, group: SQL, severity: page}
             exp_annotations:
               summary: Group SQL of C has no replica in sync and cannot fail over
-              description: "'cluster /health' shows the cause for each replica."
+              description: "'cluster status' shows the cause for each replica."
       - eval_time: 20m
         alertname: ClussvcReplicaOutOfSync
         exp_alerts:
           - exp_labels: {cluster: C, group: SQL, node: N2, severity: ticket}
             exp_annotations:
               summary: The replica of SQL on N2 of C is out of sync
-              description: "'cluster /health' shows the cause."
+              description: "'cluster status' shows the cause."
       - {eval_time: 5m, alertname: ClussvcReplicaLags, exp_alerts: []}
       - eval_time: 10m
         alertname: ClussvcReplicaLags
@@ -244,7 +244,7 @@ tests:
           - exp_labels: {cluster: C, group: WEB, severity: ticket}
             exp_annotations:
               summary: Group WEB of C is degraded
-              description: "'cluster /health' shows the cause and the next step."
+              description: "'cluster status' shows the cause and the next step."
       - eval_time: 10m
         alertname: ClussvcDiskNearlyFull
         exp_alerts:

@@ -38,7 +38,7 @@ def test_a_flag_without_effect_is_accepted_and_explained() -> None:
 @pytest.mark.parametrize("quiet", [{"fixquorum": True}, {"noquorumlogging": True}])
 @pytest.mark.parametrize("loud", [{"resetquorumlog": True}, {"forcequorum": ("NODE1",)}])
 def test_observer_flags_exclude_flags_that_change_the_log(quiet: dict[str, bool], loud: dict[str, object]) -> None:
-    with pytest.raises(ClusterError, match=r"is read-only, but /\w+ changes the log; give only one"):
+    with pytest.raises(ClusterError, match=r"is read-only, but --\w+ changes the log; give only one"):
         StartFlags(**quiet, **loud).validate()  # type: ignore[arg-type]
     StartFlags(**quiet).validate()  # type: ignore[arg-type]
     StartFlags(**loud).validate()  # type: ignore[arg-type]
