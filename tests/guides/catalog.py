@@ -144,20 +144,16 @@ GUIDES = (
         substitutions={"cluster deploy farm.yaml": "cluster deploy farm.yaml --min-healthy 1s"}
         | {command: f"{command} --min-healthy 1s" for command in ("CurrentDirectory=/usr/share", "rollback FARM")},
     ),
-    on_quickstart("operations/explain-and-simulate.md"),
-    on_quickstart("operations/logs.md", substitutions={"--for 10min": "--for 1s"}),
+    on_quickstart("operations/troubleshooting.md"),
+    on_quickstart("operations/logs.md"),
+    on_quickstart("operations/testing.md", substitutions={"--for 10min": "--for 1s"}),
     on_quickstart("operations/web-console.md"),
-    on_quickstart(
-        "operations/monitoring.md",
-        needs=("haproxy",),
-        substitutions={"/var/log/cluster-": "/srv/shared/"},  # Any node can be the coordinator.
-    ),
+    on_quickstart("operations/monitoring.md", needs=("haproxy",)),
     on_quickstart(
         "operations/remote-administration.md",
         needs=("openssl",),
         substitutions={"-out me.p12": "-out me.p12 -passout pass:secret"},  # Nobody is there to answer the prompt.
     ),
-    on_quickstart("operations/http-api.md", needs=("curl",)),
     on_quickstart(
         "operations/secrets.md",
         setup=run("NODE1", "echo s3cret-word >db-password", "echo http://10.77.0.14/hook >hook-url"),
@@ -264,11 +260,11 @@ GUIDES = (
         substitutions={"/mnt/witness": "/srv/shared/witness /force"},
     ),
     on_quickstart("operations/security.md", setup=run("NODE1", "useradd alice")),
-    on_quickstart("operations/adding-and-removing-nodes.md"),
+    on_quickstart("operations/adding-and-removing-nodes.md", without="Uninstall"),
     on_quickstart("operations/disaster-recovery.md"),
     on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network Public /rename:"Cluster Network 1"')),
     BACKUP,
-    Guide(page="operations/uninstall.md", after=BACKUP, destructive=True),
+    Guide(page="operations/adding-and-removing-nodes.md", section="Uninstall", after=BACKUP, destructive=True),
     Guide(**MARIADB, without=MARIADB_ADOPTION, setup=MARIADB_LAB),
     Guide(
         **MARIADB,

@@ -14,12 +14,9 @@ NOT_GUIDES = {
     "how-to/ansible.md",
     "how-to/mirrored-disk.md",
     "how-to/multipath.md",
-    "operations/faq.md",
     "operations/operations.md",
     "operations/patching.md",  # tests/systemd/test_patching.py: a lab must not update or reboot its host.
-    "operations/planned-stops.md",  # tests/cluster/admin/test_planned_stops.py
     "operations/rolling-upgrade.md",
-    "operations/troubleshooting.md",
 }
 """Pages for look-up, and those that tests/releases (the upgrade), script/test-ansible and
 script/test-machines cover. The lab has no multipath devices."""

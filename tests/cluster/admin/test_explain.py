@@ -1,4 +1,4 @@
-"""``cluster explain`` on real nodes: each question of docs/operations/explain-and-simulate.md, after its event."""
+"""``cluster explain`` on real nodes: each question that it answers, after its event."""
 
 from __future__ import annotations
 

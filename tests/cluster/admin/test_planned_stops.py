@@ -91,7 +91,7 @@ def test_the_stop_is_clean_and_the_kill_is_reported(running, directory, tmp_path
 
 def nut_files(directory, server, role):
     """Return NUT's files with the manual's settings. A marker file stands for the power-off."""
-    page = (REPOSITORY / "docs/operations/planned-stops.md").read_text().partition("## Power off with a UPS")[2]
+    page = (REPOSITORY / "docs/operations/maintenance.md").read_text().partition("## Power off with a UPS")[2]
     script, monitor, driver = map(textwrap.dedent, re.findall(r"```\w+\n(.*?) *```", page, re.DOTALL))
     stop, power_off = script.strip().rsplit("\n", 1)
     assert power_off == "systemctl poweroff"
