@@ -397,8 +397,8 @@ class ClusterClient:
 
         The keyword ``reason`` is recorded in the event history. The start of an operation returns its row.
 
-        Raises the same errors as :meth:`call`, but ``outcome-unknown`` and ``connection-lost`` only after ATTEMPTS_MAX
-        attempts or REPEAT_WITHIN_S. Once an attempt may have taken effect, the outcome stays unknown even if a later
+        Raises the same errors as :meth:`call`, but ``outcome-unknown`` and ``connection-lost`` only after three
+        attempts or ten seconds. Once an attempt may have taken effect, the outcome stays unknown even if a later
         attempt reaches no node, or a node without quorum.
         """
         request = request or os.urandom(16).hex()
@@ -434,19 +434,17 @@ class ClusterClient:
     def change_many(self, changes: Iterable[Sequence[Any]], *, request: str | None = None, **kwargs: Any) -> None:
         """Make several changes atomically in one log entry. Each is ``(object, method, argument, ...)``.
 
-        A change may refer to an object that an earlier one creates. The limits are CHANGES_MAX changes and 512 KiB in
+        A change may refer to an object that an earlier one creates. The limits are 500 changes and 512 KiB in
         total. A mapping at the end of a change holds keyword arguments. Raises the same errors as :meth:`change`; a
         refusal names the change that caused it.
         """
         self.change("Cluster", "change_many", [_wire_change(one) for one in changes], request=request, **kwargs)
 
     def wait_for(self, operation: str, *names: str, limit_s: float | None = None) -> Mapping[str, Any]:
-        """Wait at most ``limit_s`` until an operation on all the named objects has finished or failed::
+        """Wait at most ``limit_s`` until an operation on all the named objects has finished or failed.
 
-            cluster.change("Group", "move", "WEB", "NODE2")
-            ended = cluster.wait_for("group move", "WEB", limit_s=60)  # ended["progress"]: done, pending or failed
-
-        ``Cluster.progress`` lists the operations. Raises the same errors as :meth:`call`, and
+        The result's ``progress`` is ``done``, ``pending`` or ``failed``, with the reason in ``why``. While it is
+        pending, ``waits_for`` describes what has to happen first. Raises the same errors as :meth:`call`, and
         ClusterError(``older-release``) if the node does not support that method.
         """
         until_s = float("inf") if limit_s is None else time.monotonic() + limit_s

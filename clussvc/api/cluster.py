@@ -77,7 +77,7 @@ def private() -> list[PropertyRow]:
 
 @OBJECT.change(Role.ADMINISTRATOR)
 def shut_down() -> None:
-    """Stop all groups cleanly, then the service on every node. Desired states are kept. Needs level 2."""
+    """Stop all groups cleanly, then the service on every node. Desired states are kept."""
 
 
 @OBJECT.change(Role.ADMINISTRATOR)
@@ -112,8 +112,7 @@ def set_witness(path: str, force: bool = False) -> None:
 @OBJECT.change(Role.ADMINISTRATOR)
 def set_witness_store(url: str, credential: str, force: bool = False) -> None:
     """Set a witness with a ``witness://``, ``s3://`` or ``azure://`` URL, after testing it. An empty ``url`` only
-    replaces the credential. ``force`` accepts a store without TLS, on a node, or that a node cannot use. Needs
-    level 2.
+    replaces the credential. ``force`` accepts a store without TLS, on a node, or that a node cannot use.
     """
 
 

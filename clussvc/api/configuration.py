@@ -24,7 +24,7 @@ def export(defaults: bool = True, aliases: bool = False) -> Plain:
 
 @OBJECT.query()
 def schema() -> Plain:
-    """Return the JSON Schema of a document, with this cluster's resource types and functional level."""
+    """Return the JSON Schema of a document, with this cluster's resource types."""
 
 
 @OBJECT.query()

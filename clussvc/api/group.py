@@ -83,7 +83,7 @@ def offline(name: str) -> None:
 
 @OBJECT.change(Role.OPERATOR, risky=True)
 def restart(name: str) -> None:
-    """Stop the group's resources and start them again on the same node. Needs functional level 2."""
+    """Stop the group's resources and start them again on the same node."""
 
 
 @OBJECT.query()
@@ -95,7 +95,7 @@ def restart_steps(name: str, failover: bool = False) -> list[RestartStepRow]:
 
 @OBJECT.change(Role.OPERATOR)
 def clear_failures(name: str) -> None:
-    """Reset the fail counts, and retry resources that exceeded their limits. Needs functional level 1."""
+    """Reset the fail counts, and retry resources that exceeded their limits."""
 
 
 @OBJECT.query()
@@ -110,7 +110,7 @@ def firm_dependents(names: list[str]) -> list[GroupLocation]:
 
 @OBJECT.change(Role.ADMINISTRATOR, risky=True)
 def add_dependency(name: str, provider: str, local: bool = False, soft: bool = False) -> None:
-    """Make the group depend on another group. Needs functional level 2."""
+    """Make the group depend on another group."""
 
 
 @OBJECT.change(Role.ADMINISTRATOR)
@@ -121,7 +121,7 @@ def remove_dependency(name: str, provider: str) -> None:
 @OBJECT.query()
 def rebalance_plan() -> RebalancePlan:
     """Return the ``moves`` that would improve the placement, each with ``group``, ``source``, ``target`` and
-    ``because``. ``more`` counts those that do not fit into one change. Needs functional level 2.
+    ``because``. ``more`` counts those that do not fit into one change.
     """
 
 

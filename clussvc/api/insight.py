@@ -49,7 +49,7 @@ def shutdown_check(name: str) -> ShutdownCheck:
 @OBJECT.query(Role.OPERATOR, nature="action")
 def adoption(groups: list[str] | None = None) -> AdoptionPlan:
     """Probe these offline groups, or all. Return the ``groups`` whose services already run, with their ``nodes``,
-    and the ``problems`` that prevent ``cluster /adopt``.
+    and the ``problems`` that prevent ``Configuration.adopt``.
     """
 
 

@@ -109,7 +109,7 @@ def offline(name: str) -> None:
 
 @OBJECT.change(Role.OPERATOR, risky=True)
 def restart(name: str) -> None:
-    """Stop the resource and its dependents, and start them again on the same node. Needs functional level 2."""
+    """Stop the resource and its dependents, and start them again on the same node."""
 
 
 @OBJECT.change(Role.OPERATOR)
@@ -119,12 +119,12 @@ def reload(name: str) -> None:
 
 @OBJECT.change(Role.ADMINISTRATOR)
 def enable(name: str) -> None:
-    """Allow a disabled resource to start again. It stays offline until then. Needs functional level 2."""
+    """Allow a disabled resource to start again. It stays offline until then."""
 
 
 @OBJECT.change(Role.ADMINISTRATOR, risky=True)
 def disable(name: str) -> None:
-    """Stop the resource and its dependents, and skip them when the group starts. Needs functional level 2."""
+    """Stop the resource and its dependents, and skip them when the group starts."""
 
 
 @OBJECT.change(Role.ADMINISTRATOR)
@@ -159,7 +159,7 @@ def add_owner(name: str, node: str) -> None:
 
 @OBJECT.change(Role.ADMINISTRATOR)
 def set_all_owners(name: str, listed: bool = False) -> None:
-    """Make all nodes possible owners, including future ones unless ``listed`` is set. Needs functional level 2."""
+    """Make all nodes possible owners, including future ones unless ``listed`` is set."""
 
 
 @OBJECT.change(Role.ADMINISTRATOR)

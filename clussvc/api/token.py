@@ -23,7 +23,7 @@ def status() -> list[TokenStatus]:
 @OBJECT.query(Role.ADMINISTRATOR, nature="credential")
 def create(name: str, role: str, valid_s: int = DEFAULT_VALID_S, why: str = "") -> NewToken:
     """Create an API token that is valid on every node, by default for 90 days. The cluster stores only a hash, so
-    the ``token`` is returned once. Needs functional level 3.
+    the ``token`` is returned once.
     """
 
 

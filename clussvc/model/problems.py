@@ -1,6 +1,6 @@
 """The one type in which status, explain, validate and history report what is wrong.
 
-The field names are public JSON keys, and docs/reference/problems.md lists the codes.
+The field names are public JSON keys, and :mod:`clussvc.diagnostics.problem_codes` lists the codes.
 """
 
 from __future__ import annotations

@@ -178,7 +178,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=-720,
         maximum=840,
         form="signed",
-        doc="Cluster local time minus UTC, for failback windows.",
+        doc="Cluster local time minus UTC, for failback windows. A new cluster takes that of its first node.",
     ),
     _flag(
         "DynamicVotes",
@@ -458,7 +458,9 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
     PropertyDef(name="Type", kind="S", attribute="type", read_only=True, doc="Chosen when the resource is created."),
     _DESCRIPTION,
-    _flag("SeparateMonitor", "separate_monitor", "1: runs in a resource monitor process of its own."),
+    _flag(
+        "SeparateMonitor", "separate_monitor", "1: runs in a resource monitor process of its own, from its next start."
+    ),
     _flag(
         "PersistentState", "persistent_state", "1: the resource should be online; survives restarts.", inherited=False
     ),
@@ -517,7 +519,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="pending_timeout_ms",
         default=180_000,
         minimum=10,
-        doc="Milliseconds without progress after which a pending resource counts as failed.",
+        doc="The start timeout and stop timeout: milliseconds without progress after which the resource has failed.",
     ),
     _flag(
         "MaintenanceMode",
@@ -570,7 +572,7 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         "1: fencing succeeds only when the agent's status action confirms that the node is off.",
         default=1,
     ),
-    _flag("Enabled", "enabled", "0: the device is never used to fence a node.", default=1, level=2),
+    _flag("Enabled", "enabled", "0: neither the device nor the rest of its level is used.", default=1, level=2),
     _SECRETS,
 )
 

@@ -130,7 +130,7 @@ def _parser() -> argparse.ArgumentParser:
     commands.add_parser("survey", help="internal: started by 'cluster validate'").set_defaults(run=_survey)
     commands.add_parser("handover", help="internal: started by 'cluster node restart NODE'").set_defaults(run=_handover)
     release = commands.add_parser("release", help="terminate the resources that a killed service has left running")
-    release.add_argument("--config", type=Path, default=DEFAULT_FILE)
+    _add_config_argument(release)
     release.set_defaults(run=_release)
     witness = commands.add_parser("witness", help="break ties for clusters on other machines")
     witness.set_defaults(run=_witness)
@@ -145,18 +145,25 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
+def _add_config_argument(command: argparse.ArgumentParser) -> None:
+    help_ = f"node configuration file (default {DEFAULT_FILE})"
+    command.add_argument("--config", type=Path, default=DEFAULT_FILE, metavar="FILE", help=help_)
+
+
 def _add_run_arguments(run: argparse.ArgumentParser) -> None:
+    _add_config_argument(run)
     run.add_argument(
-        "--config", type=Path, default=DEFAULT_FILE, help=f"node configuration file (default {DEFAULT_FILE})"
-    )
-    run.add_argument(
-        "--loglevel", default="info", choices=(*LEVELS, *LEVELS.values(), "info"), help="0 to 3, or a level name"
+        "--loglevel",
+        default="info",
+        choices=(*LEVELS, *LEVELS.values(), "info"),
+        metavar="LEVEL",
+        help="debug, info (the default), warning, error or critical; or as in MSCS 0 (nothing) to 3 (everything)",
     )
     run.add_argument("--debug", action="store_true", help="the same as --loglevel debug")
     for name, does in (
-        ("fixquorum", "show this node's stored state without taking part in the cluster"),
+        ("fixquorum", "show this node's stored state; it sends no heartbeats and refuses all changes"),
         ("noquorumlogging", "like fixquorum, and also check the replicated log without writing to it"),
-        ("resetquorumlog", "rebuild a damaged quorum log from this node's stored state"),
+        ("resetquorumlog", "rebuild a damaged quorum log from this node's stored state; no effect on an intact log"),
         ("nogroupinfoevtlogging", "do not log groups coming online or going offline"),
         ("norepevtlogging", "no effect: service logs are never replicated"),
     ):
@@ -188,12 +195,20 @@ def _add_create_arguments(create: argparse.ArgumentParser) -> None:
         metavar="QUORUM",
         help="majority, local, or the path or URL of a quorum disk (a device, a file on a share, "
         "iscsi://HOST/TARGET/LUN, or TYPE://ARGUMENT of a quorum-capable type); by default the smallest free "
-        "shared disk over 50 MB, else local",
+        "shared disk over 50 MB, else local, which no other node can join",
     )
     create.add_argument(
-        "--max-log-size", type=int, default=0, metavar="KB", help="maximum size of the log on a quorum disk"
+        "--max-log-size",
+        type=int,
+        default=0,
+        metavar="KB",
+        help="maximum size of the log on a quorum disk (default 4096, or as much as fits)",
     )
-    create.add_argument("--force", action="store_true", help="overwrite existing data on the quorum disk")
+    create.add_argument(
+        "--force",
+        action="store_true",
+        help="overwrite the quorum disk and clear other machines' reservations, unless it is visibly in use",
+    )
     create.set_defaults(run=_create)
 
 
@@ -206,7 +221,7 @@ def _add_trial_arguments(trial: argparse.ArgumentParser) -> None:
 
 
 def _add_cleanup_arguments(clean: argparse.ArgumentParser) -> None:
-    clean.add_argument("--config", type=Path, default=DEFAULT_FILE)
+    _add_config_argument(clean)
     clean.add_argument(
         "--data", type=Path, help="the data directory, if the node configuration file is missing or unreadable"
     )
@@ -221,19 +236,22 @@ def _add_cleanup_arguments(clean: argparse.ArgumentParser) -> None:
 
 
 def _add_node_arguments(command: argparse.ArgumentParser) -> None:
-    command.add_argument("--node", default=platform.node().split(".")[0], help="name of this node")
+    command.add_argument("--node", default=platform.node().split(".")[0], help="name of this node (default: host name)")
     command.add_argument(
         "--address", action="append", required=True, help="address of this machine; once for each network"
     )
-    command.add_argument("--port", type=int, default=DEFAULT_PORT)
-    command.add_argument("--admin-port", type=int, default=DEFAULT_ADMIN_PORT)
+    help_ = f"UDP and TCP port for traffic between nodes (default {DEFAULT_PORT})"
+    command.add_argument("--port", type=int, default=DEFAULT_PORT, help=help_)
+    help_ = f"port for remote administration; 0 turns it off (default {DEFAULT_ADMIN_PORT})"
+    command.add_argument("--admin-port", type=int, default=DEFAULT_ADMIN_PORT, metavar="PORT", help=help_)
     _add_machine_arguments(command)
 
 
 def _add_machine_arguments(command: argparse.ArgumentParser) -> None:
-    command.add_argument("--config", type=Path, default=DEFAULT_FILE)
-    command.add_argument("--data", type=Path, default=DEFAULT_DATA)
-    command.add_argument("--socket", type=Path, default=DEFAULT_SOCKET)
+    _add_config_argument(command)
+    command.add_argument("--data", type=Path, default=DEFAULT_DATA, help=f"data directory (default {DEFAULT_DATA})")
+    help_ = f"socket for local administration (default {DEFAULT_SOCKET})"
+    command.add_argument("--socket", type=Path, default=DEFAULT_SOCKET, help=help_)
     command.add_argument(
         "--self-fence",
         action="append",

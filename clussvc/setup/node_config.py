@@ -1,19 +1,6 @@
 """Node configuration file (``node.toml``), from which a node boots. Everything else is in the configuration database.
 
-```toml
-  cluster = "PAYROLL"          # cluster name, for messages; the id is authoritative
-  cluster_id = "c3f0..."
-  node = "NODE1"
-  node_id = 1
-  addresses = ["10.0.0.1"]     # one for each network that carries heartbeats
-  port = 3343                  # heartbeats (UDP) and streams (TCP)
-  admin_port = 3344            # remote administration (TCP, mutual TLS); 0 for none
-  data = "/var/lib/clussvc"
-  socket = "/run/clussvc/admin.sock"
-  parallel_starts = 16         # resources that one monitor starts or stops at the same time
-  self_fence = ["watchdog", "sysrq"]  # how to self-fence if resources cannot be terminated in time
-  quorum_device = "/dev/sdc"   # this node's path of the quorum disk, if it differs from the cluster's
-```
+The manual page clussvc(8) shows the docstrings of the fields.
 """
 
 from __future__ import annotations
@@ -43,21 +30,33 @@ class NodeConfig:
     """The validated contents of the node configuration file."""
 
     cluster: str
+    """The name of the cluster, which is used only in messages."""
     cluster_id: str
+    """The identity of the cluster."""
     node: str
+    """The name of this node."""
     node_id: int
+    """The number of this node."""
     addresses: tuple[str, ...]
+    """This machine's address in each heartbeat network. The node announces changed addresses to the others."""
     port: int
+    """The port for heartbeats (UDP) and for connections between nodes (TCP)."""
     admin_port: int
+    """The TCP port for remote administration; 0 turns it off."""
     data: Path
+    """The data directory."""
     socket: Path
+    """The socket for local administration."""
     parallel_starts: int = DEFAULT_PARALLEL_STARTS
-    """How many entry points one monitor starts at once, 1..1000; see ``resources.monitor.calls.throttle``."""
+    """How many resources one monitor starts or stops at once: 1 to 1000, by default 16. Each counts for at most 0.2 s,
+    and a termination never waits.
+    """
     quorum_device: str = ""
     """This node's path of the quorum disk, if it differs from the cluster's."""
     self_fence: tuple[str, ...] = ()
-    """The self-fencing methods; see :mod:`clussvc.fencing.self_fence`. The file may also hold a single string, or
-    "none".
+    """How the machine fences itself if it cannot terminate its resources. Each entry is ``sysrq``,
+    ``watchdog[:DEVICE[:SECONDS]]``, or a shell command after which the machine must run nothing. If the list is empty
+    or ``"none"``, the service only logs that self-fencing was needed.
     """
 
     @property

@@ -33,15 +33,19 @@ _YES = modifier("/yes", "Make the change even if it is risky.").of(*ANY_CHANGE, 
 def object_of(word: str) -> ObjectSpec:
     """Return the grammar of a subject. Its first command is the default action."""
     actions, modifiers = [], dict[str, OptionSpec]()
+    helps: dict[str, dict[str, list[str]]] = {}
     for path, command in commands_of(word).items():
         names = " ".join(parameter.name.upper() for parameter in command.parameters if not parameter.flags)
         help_ = command.help.partition("\n")[0] + (f" Names: {names}." if names else "")
         is_query = command.effect == "query"
         actions.append(action(f"/{_plain(path[-1])}", " ".join(path), help=help_, read_only=is_query))
-        for name, parameter, _ in _options(command):
+        for name, parameter, meaning in _options(command):
             argument = f":{parameter.kind.name.upper()}" if parameter.kind else ""
             declared = modifiers.get(name) or modifier(f"/{name}{argument}", parameter.help)
-            modifiers[name] = declared.of(*declared.actions, actions[-1].name)
+            opposite = f"The opposite of /{_plain(parameter.flags[0].partition('/')[0])}."
+            actions_by_help = helps.setdefault(name, {})
+            actions_by_help.setdefault(parameter.help if meaning else opposite, []).append(actions[-1].name)
+            modifiers[name] = declared.of(*declared.actions, actions[-1].name, help=_combined(actions_by_help))
     waiting = [WAIT.of(*ANY_ACTION)]
     if any(declared.name == WAIT.name for declared in actions):
         actions, waiting = [*map(_with_seconds, actions)], []
@@ -49,6 +53,13 @@ def object_of(word: str) -> ObjectSpec:
     subject = find_subject(word)
     assert subject is not None
     return ObjectSpec(word, (), "[NAME ...]", 100, actions[0].name, options, subject.help, _run)
+
+
+def _combined(actions_by_help: dict[str, list[str]]) -> str:
+    """Return the help of a modifier, which may mean something else to each of its actions."""
+    if len(actions_by_help) == 1:
+        return next(iter(actions_by_help))
+    return " ".join(f"With /{', /'.join(actions)}: {help_}" for help_, actions in actions_by_help.items())
 
 
 def _with_seconds(declared: OptionSpec) -> OptionSpec:

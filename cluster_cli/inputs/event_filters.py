@@ -12,7 +12,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Query
 from clussvc.api.support.owners import Owner
 from clussvc.model.records import Selection
-from clussvc.model.user_input.notification import EVENTS
+from clussvc.model.service_log.event_names import EVENTS
 from clussvc.model.user_input.spelling import closest_name
 from cluster_cli.session import CommandFailed, Session
 

@@ -296,8 +296,8 @@ def fetch_page(lab: Lab) -> str:
 # --- command line -----------------------------------------------------------------------------------------------------
 
 
-def parse(words: list[str] | None = None) -> argparse.Namespace:
-    """Parse the options of the demo."""
+def demo_parser() -> argparse.ArgumentParser:
+    """Declare the options of the demo."""
     parser = argparse.ArgumentParser(
         prog="demo", description="Form a cluster of three lab machines, and crash the node that runs a web server."
     )
@@ -306,6 +306,12 @@ def parse(words: list[str] | None = None) -> argparse.Namespace:
     )
     parser.add_argument("--profile", choices=[AUTO, *sorted(PROFILES)], help="timing profile (default: auto)")
     parser.add_argument("--rounds", type=int, default=1, help="how many times to crash the owner (default: 1)")
+    return parser
+
+
+def parse(words: list[str] | None = None) -> argparse.Namespace:
+    """Parse the options of the demo."""
+    parser = demo_parser()
     arguments = parser.parse_args(words)
     if not 1 <= arguments.rounds <= 1000:
         parser.error("--rounds must be between 1 and 1000")

@@ -116,7 +116,8 @@ _COMMANDS = (
     CommandSpec(
         "create",
         Words("NAME", 1, 1),
-        "Create a load-balanced cluster: /ip:A /mask:M [/mode:{unicast|multicast|igmp}] [/interface:I] /hosts:N,...",
+        "Create a load-balanced cluster: /ip:A /mask:M /hosts:N,... [/mode:{unicast|multicast|igmp}] [/interface:I] "
+        "[/group:GROUP] [/fullname:NAME] [/rule:RULE ...].",
         options=("ip", "mask", "mode", "interface", "group", "hosts", "rule", "fullname"),
     ),
     CommandSpec(
@@ -135,7 +136,8 @@ _COMMANDS = (
     CommandSpec(
         "rule",
         Words("CLUSTER [{add | remove | set} RULE]", 1, 3),
-        "List or edit the port rules of all hosts: 'rule WEB add \"All 80-80 TCP Multiple Single\"'.",
+        "List or edit the port rules of all hosts: 'rule WEB add \"All 80-80 TCP Multiple Single\"'. With add and set, "
+        "/resource:NAME or /probe:PROBE names what the rule follows on each host.",
         options=("resource", "probe"),
     ),
     CommandSpec(
@@ -146,7 +148,7 @@ _COMMANDS = (
     CommandSpec(
         "hostlist",
         Words("{save | load} FILE", 2, 2),
-        "Save the hosts' addresses to a file, or query all hosts in such a file.",
+        "Save the hosts' addresses to a file, one HOST:PORT per line, or query all hosts in such a file.",
     ),
     CommandSpec("diagnose", Shape.CLUSTER, "Show problems and differences between hosts, with remedies."),
 )
@@ -160,6 +162,30 @@ _IGNORED_OPTION_NOTES: Final = {
     "dest": "/dest only selects a host; node addresses come from the certificate directory.",
 }
 """Notes on the nlb.exe options that are unnecessary here."""
+
+TERMS: Final = {
+    "CLUSTER": "The load-balanced cluster's primary address, full name or resource name.",
+    "HOST": "A host's number, dedicated address or node name; 0 is the default host.",
+    "/cluster:NAME": "A remote failover cluster; it needs a certificate.",
+    "/local": "Only this node's host.",
+    "/yes": "Do not ask before the last serving host stops, or before delete.",
+    "/timeout MS": "Accepted for compatibility. Commands wait for the outcome of their change.",
+    "/passw, /port, /dest": "Accepted with a note. If a command names no host, /dest selects one.",
+    "--output json": "Print data, with the status of each host.",
+    "--socket PATH": "The socket of the local cluster service.",
+}
+"""The arguments and options that several commands share."""
+
+STATUSES: Final = {
+    997: "drainstop /wait: a host is still draining, and continues to.",
+    1003: "Invalid parameters: diagnose found a problem.",
+    1004: "No such rule, host or cluster.",
+    1005: "The host is stopped, or does not run on this node.",
+    1009: "The host is draining before it stops.",
+    1013: "The host is suspended.",
+    1223: "The command was not confirmed, or a start cancelled the drain that it waited for.",
+}
+"""The statuses of failures."""
 
 _FLAGS: Final = ("local", "all", "yes")
 _EMPTY_MEANS_NONE: Final = ("resource", "probe", "dip", "fullname", "flags")
@@ -384,13 +410,7 @@ def usage() -> str:
         also = f" ({', '.join(spec.aliases)})" if spec.aliases else ""
         lines.append(f"  {f'{spec.name}{also} {spec.args_usage}'.rstrip()}")
         lines.append(f"        {spec.help}")
-    lines += [
-        "",
-        "  CLUSTER   the load-balanced cluster's primary address, full name or resource name",
-        "  HOST      a host's number, dedicated address or node name; 0 is the default host",
-        "",
-        "Options: /cluster:NAME (a remote failover cluster; needs a certificate), /local, /timeout MS,",
-        "/yes (do not ask before the last serving host stops),",
-        "/passw, /port and /dest (accepted with a note); with every command: --output json, --socket PATH.",
-    ]
+    lines += ["", "Arguments and options:", *(f"  {term:<21} {meaning}" for term, meaning in TERMS.items())]
+    lines += ["", "Statuses, whose low byte is the exit code:"]
+    lines += [f"  {status:<5} {meaning}" for status, meaning in STATUSES.items()]
     return "\n".join(lines)

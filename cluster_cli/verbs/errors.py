@@ -3,28 +3,11 @@
 from __future__ import annotations
 
 import sys
-from enum import IntEnum, unique
 from typing import Final
 
 from clussvc.model.reports import Report
+from cluster_cli.exit_codes import ExitCode as ExitCode
 from cluster_cli.output import render, terminal
-
-
-@unique
-class ExitCode(IntEnum):
-    """The exit codes. They are public, and listed in the reference."""
-
-    SUCCESS = 0
-    FAILED = 1
-    USAGE = 2
-    UNHEALTHY = 3
-    NOT_FOUND = 4
-    DENIED = 5
-    UNAVAILABLE = 6
-    NEEDS_FORCE = 7
-    UNFINISHED = 8
-    INTERRUPTED = 130
-
 
 _BY_CODE: Final = {
     "bad-document": ExitCode.USAGE,

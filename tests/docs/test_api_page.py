@@ -1,21 +1,12 @@
-"""The API reference must list the methods that are served, and its examples must run."""
+"""The examples of the API reference must run."""
 
 import re
 
 from clussvc.admin.server import AdminServer
 from tests.cli.fake_access import FakeAccess
-from tests.docs.object_tables import PAGE, description, page
+from tests.docs.pages import DOCS
 
-
-def test_method_list_is_up_to_date():
-    assert page() == PAGE.read_text(), "run python -m tests.docs.object_tables"
-
-
-def test_descriptions_leave_out_private_names():
-    def method():
-        """Return the ``plan``. See :func:`_helper`. It changes nothing."""
-
-    assert "Return the `plan`. It changes nothing." == description(method)
+PAGE = DOCS / "reference/api.md"
 
 
 def test_examples_run(tmp_path, monkeypatch, capsys):

@@ -30,6 +30,34 @@ _SCALARS: Final = ["string", "number", "boolean", "null"]
 _TEXT: Final = {"type": _SCALARS}
 _LIST: Final = {"type": [*_SCALARS, "array"], "items": _TEXT}
 _NUMBER: Final = r"-?[0-9]+|0[xX][0-9a-fA-F]+"
+KEYWORD_DOCS: Final = {
+    OMITTED: (
+        "default: a common property or a list of owners or dependencies that an object lacks is reset. unchanged, or "
+        "no such line: it keeps its value."
+    ),
+    layout.CLUSTER: "The properties of the cluster.",
+    "networks": "The networks by name. They must exist.",
+    "nodes": "The nodes by name. They must exist.",
+    "resource types": "The resource types by name.",
+    "groups": "The groups by name.",
+    "fence devices": "The fence devices by name.",
+    layout.PARAMETERS: (
+        "The private properties: settings, the properties of a resource's type, or a fence agent's parameters."
+    ),
+    layout.LEFT_OUT: "The secrets that an export has omitted. They keep their values.",
+    layout.ATTRIBUTES: "The node's permanent attributes, by name.",
+    object_values.PREFERRED_OWNERS: "The nodes that the group prefers, most preferred first.",
+    layout.RESOURCES: "The group's resources by name.",
+    layout.TYPE: "The resource type. A new resource needs it.",
+    object_values.DEPENDENCIES: "The resources of the group that it depends on.",
+    object_values.ALTERNATIVES: "Which dependencies suffice, as in [A] or [B]. If it is empty, all are required.",
+    object_values.POSSIBLE_OWNERS: "The nodes that may run it. A quoted * means every node, including future ones.",
+    object_values.FILES: "The files and directories that follow it to the next owner.",
+    object_values.KEYS: "The checkpoints that are stored encrypted.",
+    object_values.NODE: "The node that the device fences. A new device needs it.",
+    layout.AGENT: "The fence agent. A new device needs it.",
+}
+"""The descriptions of the sections, and of the keys that are not common properties."""
 
 
 def schema_of(config: Config) -> Plain:
@@ -40,18 +68,19 @@ def schema_of(config: Config) -> Plain:
     def entry(kind: str, keywords: Plain) -> Plain:
         known = (definition for definition in PROPERTIES[kind] if definition.level <= config.level)
         common = {definition.name: _common(definition) for definition in known if not definition.read_only}
-        parameters = _mapping(dict.fromkeys(SETTINGS.get(kind, ()), _LIST), others=_LIST)
-        return _mapping(common | {layout.PARAMETERS: parameters, layout.LEFT_OUT: _LIST} | keywords)
+        settings = {name: _LIST | {"description": setting.doc} for name, setting in SETTINGS.get(kind, {}).items()}
+        parameters = _mapping(settings, others=_LIST)
+        return _mapping(common | _described({layout.PARAMETERS: parameters, layout.LEFT_OUT: _LIST} | keywords))
 
     lists = (object_values.DEPENDENCIES, object_values.POSSIBLE_OWNERS, object_values.FILES, object_values.KEYS)
     links = dict.fromkeys(lists, _LIST) | {object_values.ALTERNATIVES: _TEXT}
-    resource = entry("resource", {layout.TYPE: {"enum": type_choices}, **links})
     # Only the type knows which of its properties may be mappings.
-    resource["properties"][layout.PARAMETERS] = _mapping({}, others=True)
+    any_parameters = {layout.PARAMETERS: _mapping({}, others=True)}
+    resource = entry("resource", {layout.TYPE: {"enum": type_choices}, **links, **any_parameters})
     resource["allOf"] = [_parameters_of(info) for info in types]
     group = entry("group", {object_values.PREFERRED_OWNERS: _LIST, layout.RESOURCES: _mapping({}, others=resource)})
     sections = {
-        OMITTED: {"enum": ["default", "unchanged"], "description": "What a value means that an object lacks."},
+        OMITTED: {"enum": ["default", "unchanged"]},
         layout.CLUSTER: entry("cluster", {}),
         "networks": _mapping({}, others=entry("network", {})),
         "nodes": _mapping({}, others=entry("node", {layout.ATTRIBUTES: _mapping({}, others=_TEXT)})),
@@ -62,13 +91,17 @@ def schema_of(config: Config) -> Plain:
     return {
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": "clussvc configuration",
-        **_mapping(sections),
+        **_mapping(_described(sections)),
         "patternProperties": {"^x-": {"description": "Ignored. It may hold anchors."}},
     }
 
 
 def _mapping(known: Plain, *, others: Plain | bool = False) -> Plain:
     return {"type": ["object", "null"], "properties": known, "additionalProperties": others}
+
+
+def _described(keywords: Plain) -> Plain:
+    return {keyword: value | {"description": KEYWORD_DOCS[keyword]} for keyword, value in keywords.items()}
 
 
 def _names(info: TypeDeclaration) -> list[str]:

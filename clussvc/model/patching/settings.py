@@ -58,6 +58,18 @@ DEFAULTS: Final = {name: default for name, (_, _, default) in _RUN_SETTINGS.item
     "PatchSchedule": "",
     "PatchTimeZone": "UTC",
 }
+DOCS: Final = {
+    "PatchCommand": "The shell command that updates a node. If unset: apt or dnf.",
+    "PatchBefore": "The shell command that runs on a node before its update. A failure stops the run.",
+    "PatchAfter": "The shell command that runs on a node after its update. A failure stops the run.",
+    "PatchReboot": "When a patched node reboots: if-needed, always or never.",
+    "PatchUpdateTimeout": "The time limit for the download, for the update and for each hook.",
+    "PatchLockTimeout": "How long to wait for a package manager that is locked.",
+    "PatchRebootTimeout": "How long to wait for a node to return.",
+    "PatchHealthTimeout": "The time limit for a drain, for instances to start, and for replicas to catch up.",
+    "PatchSchedule": "The window in which the cluster patches itself. If unset: never.",
+    "PatchTimeZone": "The time zone of PatchSchedule.",
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,10 +9,10 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 from clussvc.model.config import PING_TARGETS, Config, Group, Network, Node, Resource
-from clussvc.model.patching.settings import PARSERS as PATCH_SETTINGS
+from clussvc.model.patching import settings as patching
 from clussvc.model.properties import find_property, kind_of
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
 from clussvc.model.user_input import channel_settings, notification
@@ -30,6 +30,14 @@ class SettingProblem:
     name: str
     reason: str
     certain: bool = True
+
+
+class Setting(NamedTuple):
+    """A private property that the product reads."""
+
+    check: Callable[[str], object]
+    """Raises ValueError for a bad value."""
+    doc: str
 
 
 def _number(minimum: int, maximum: int) -> Callable[[str], None]:
@@ -73,34 +81,75 @@ def _traces(text: str) -> None:
         _one_of(*COMPONENTS, "off")(token)
 
 
-SETTINGS: Final[Mapping[str, Mapping[str, Callable[[str], object]]]] = {
+def _patch_setting(name: str) -> Setting:
+    default = f" If unset: {patching.DEFAULTS[name]}." if patching.DEFAULTS[name] else ""
+    return Setting(patching.PARSERS[name], patching.DOCS[name] + default)
+
+
+SETTINGS: Final[Mapping[str, Mapping[str, Setting]]] = {
     "cluster": {
-        "ClusterLogLevel": _one_of(*LOG_LEVELS),
-        "ClusterLogSize": _number(1, 1_024),
-        "ClusterLogTrace": _traces,
-        "ConsoleCertificate": _absolute,
-        "ConsolePasswords": _one_of("0", "1"),
-        "ConsolePort": _number(0, 65_535),
-        "EventLog": _system_logs,
-        "HttpApi": _one_of("0", "1"),
-        "MetricsPort": _number(0, 65_535),
-        "NotifyCaFile": _absolute,
-        "NotifyEvents": notification.check_event_patterns,
-        "NotifyMail": notification.mail_recipients,
-        "NotifyMailFrom": channel_settings.mail_sender,
-        "NotifyMailPassword": channel_settings.check_credential,
-        "NotifyMailSecurity": channel_settings.check_mail_security,
-        "NotifyMailServer": notification.mail_relay,
-        "NotifyMailUser": channel_settings.check_credential,
-        "NotifyProgram": _program,
-        "NotifyWebhook": _web_hook,
-        "NotifyWebhookHeaders": str,  # Its items are checked one by one.
-        **PATCH_SETTINGS,
+        "ClusterLogLevel": Setting(
+            _one_of(*LOG_LEVELS),
+            "The level of the service log: errors (1), warnings (2), normal (3) or everything (4, 5).",
+        ),
+        "ClusterLogSize": Setting(_number(1, 1_024), "MiB in each of a node's two service log files; 8 if unset."),
+        "ClusterLogTrace": Setting(_traces, "The components of the service that are traced in its log, or off."),
+        "ConsoleCertificate": Setting(
+            _absolute, "The path, on each node, of a TLS certificate with its key for the web console."
+        ),
+        "ConsolePasswords": Setting(
+            _one_of("0", "1"), "1: local accounts can sign in to the console with a password (PAM)."
+        ),
+        "ConsolePort": Setting(
+            _number(0, 65_535), "The port on which every node always serves the console; unset: on demand; 0: never."
+        ),
+        "EventLog": Setting(
+            _system_logs,
+            "The system logs that receive all events: journald, syslog or none. If unset: journald under systemd.",
+        ),
+        "HttpApi": Setting(_one_of("0", "1"), "1: every node serves the HTTP API on the console's port."),
+        "MetricsPort": Setting(
+            _number(0, 65_535), "The HTTP port on which every node serves metrics and health checks; unset or 0: none."
+        ),
+        "NotifyCaFile": Setting(
+            _absolute,
+            "A PEM file, on every node, with further certificate authorities for the mail relay and the webhook.",
+        ),
+        "NotifyEvents": Setting(
+            notification.check_event_patterns,
+            "The events that cause notifications, by severity, name pattern or number. If unset: "
+            "warning,error,group.moved,node.up.",
+        ),
+        "NotifyMail": Setting(notification.mail_recipients, "The addresses that receive notifications by email."),
+        "NotifyMailFrom": Setting(
+            channel_settings.mail_sender, "The sender of mail. If unset: clussvc@ and the node's host name."
+        ),
+        "NotifyMailPassword": Setting(channel_settings.check_credential, "The password at the mail relay, a secret."),
+        "NotifyMailSecurity": Setting(
+            channel_settings.check_mail_security,
+            "starttls, tls or none. If unset: tls on port 465, otherwise starttls with NotifyMailUser and none "
+            "without.",
+        ),
+        "NotifyMailServer": Setting(
+            notification.mail_relay, "The mail relay, as HOST or HOST:PORT. If unset: localhost."
+        ),
+        "NotifyMailUser": Setting(channel_settings.check_credential, "The account at the mail relay."),
+        "NotifyProgram": Setting(
+            _program, "A command that receives notifications as JSON on standard input. No shell is run."
+        ),
+        "NotifyWebhook": Setting(
+            _web_hook,
+            "The secret URL that receives notifications as JSON, or the path of a file that holds it on every node.",
+        ),
+        "NotifyWebhookHeaders": Setting(
+            str, "A secret list of further HTTP headers for the webhook, each NAME: VALUE."
+        ),
+        **{name: _patch_setting(name) for name in patching.PARSERS},
     },
-    "node": {"Site": str},
-    "network": {PING_TARGETS: str},  # Its addresses are checked by ``apply``.
+    "node": {"Site": Setting(str, "The site of a node whose common property Site is empty.")},
+    "network": {PING_TARGETS: Setting(str, "Addresses of which at least one must respond on the network.")},
 }
-"""The settings of each kind of object, each with a function that raises ValueError for a bad value."""
+"""The settings of each kind of object. Webhook headers are checked one by one, and ping targets by ``apply``."""
 
 FLAG_SETTINGS: Final = ("consolepasswords", "httpapi")
 """The settings of the cluster that are flags, in lower case."""
@@ -147,7 +196,7 @@ def _unquoted_words(line: str) -> Iterator[str]:
 def setting_problems(config: Config, owner: PropertyOwner, names: Iterable[str]) -> Iterator[SettingProblem]:
     """Yield the problems with these private properties of an object."""
     kind = kind_of(owner)
-    known = {name.casefold(): (name, check) for name, check in SETTINGS.get(kind, {}).items()}
+    known = {name.casefold(): (name, setting.check) for name, setting in SETTINGS.get(kind, {}).items()}
     values = {name.casefold(): value for name, value in owner.private.items()}
     for name in names:
         value = values.get(name.casefold())

@@ -9,38 +9,13 @@ import re
 from typing import Final
 
 from clussvc.model.reports import Severity
+from clussvc.model.service_log.event_names import EVENTS
 from clussvc.model.user_input.spelling import closest_name
-
-EVENT_NAMES: Final = {
-    "cluster": "certificate changed formed hold level more outage properties quorum renamed token undo witness"
-    " witness-closed witness-open api-token",
-    "copies": "forced in-step",
-    "fence": "begins changed created deleted done failed on properties renamed self used",
-    "group": "changed created deleted failed overlap"
-    " failover_denied failover_wanted failures_cleared hold instance_added"
-    " instance_removed moved moving offline online owners partially_online placed properties released renamed resumed"
-    " terminated wanted_offline wanted_online",
-    "interface": "failed unreachable up",
-    "monitor": "died isolated",
-    "network": "changed contact-lost contact-restored down partitioned priorities properties renamed up",
-    "nlb": "health",
-    "node": "added addresses admitted changed down evicted evicting fencing-failed hold outage paused properties"
-    " quarantine-cleared quarantined ready releasing renamed resumed stalled stopped stopping trouble types"
-    " unready up voter fenced fencing-cancelled",
-    "property": "lost",
-    "quorum": "forced lost owned",
-    "resource": "alternatives changed checkpoints created deleted dependency_added dependency_removed event fail_asked"
-    " failed killed log moved offline online owner_added owner_removed owners properties reload_failed renamed"
-    " second_copy second_copy_ended wanted_offline wanted_online warning warning_cleared",
-    "type": "deleted properties registered",
-    "witness": "lost reached",
-}
-"""The usual events by their first word, for finding typing errors. An event that is missing here still works."""
 
 WILDCARDS_MAX: Final = 4
 """A pattern with more wildcards than this is accepted unchecked, because matching it could take long."""
 
-EVENTS: Final = tuple(f"{first}.{rest}" for first, names in EVENT_NAMES.items() for rest in names.split())
+_FIRST_WORDS: Final = tuple(dict.fromkeys(name.partition(".")[0] for name in EVENTS))
 _SEVERITIES: Final = tuple(each.value for each in Severity)
 _ADDRESS: Final = re.compile(r"[\w.!#$%&'*+/=?^`{|}~-]+(@([\w-]+(\.[\w-]+)*|\[[\w.:]+\]))?")
 _NAMED: Final = re.compile(r'("[^"]*"|[^,;<>"@]*)\s*<([^<>]*)>')
@@ -61,8 +36,9 @@ def check_event_patterns(text: str) -> list[str]:
     for pattern in event_patterns(text):
         if re.fullmatch(r"[0-9*?\[\]!-]+", pattern) or _matches_some(pattern):
             continue
-        starred = (f"{first}.*" for first in EVENT_NAMES)
-        meant = closest_name(pattern, (*_SEVERITIES, *EVENTS, *starred)) or (pattern in EVENT_NAMES and f"{pattern}.*")
+        starred = (f"{first}.*" for first in _FIRST_WORDS)
+        whole_kind = f"{pattern}.*" if pattern in _FIRST_WORDS else ""
+        meant = closest_name(pattern, (*_SEVERITIES, *EVENTS, *starred)) or whole_kind
         if meant:
             raise ValueError(f"{pattern!r} matches no event; the nearest is {meant!r}")
         if not re.search(r"[.*?]", pattern):

@@ -9,6 +9,7 @@ from clussvc import api
 from clussvc.api.requests import MODULES as API_MODULES
 from clussvc.api.requests import StartType
 from clussvc.api.support.owners import OBJECT_OF_KIND
+from cluster_cli.cluster_exe.derived import object_of
 from cluster_cli.cluster_exe.objects import OBJECTS
 from cluster_cli.cluster_exe.spec import declared_command
 from cluster_cli.commands import DERIVED
@@ -114,6 +115,14 @@ def test_every_action_has_a_call():
                 assert declared_command(option.command).effect == "query" or not option.read_only, option.name
             else:
                 assert option.modifier or option.windows_only or option.run or spec.run, option.name
+
+
+def test_the_help_of_a_derived_modifier_fits_its_spelling_and_each_action():
+    postgresql = object_of("postgresql")
+
+    assert "The opposite of /strict." == postgresql.option("nostrict").help
+    assert "With /adopt: Stop the group" in postgresql.option("rollback").help
+    assert "With /upgrade: " in postgresql.option("rollback").help
 
 
 @pytest.mark.parametrize("package", ["commands", "output", "http_api", "console"])

@@ -128,6 +128,7 @@ upgrade status
 upgrade finish
 rename DEMO2
 clusters
+lookup 1069
 console
 session list
 certificate create anna --role operator --directory certificates

@@ -1,0 +1,186 @@
+"""The meaning of every problem code of this release, as ``cluster lookup`` and the reference show it.
+
+The codes are public. Related ones share an entry, in which they are separated by spaces. Resource types of plug-ins may
+report codes of their own.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+NODES: Final = {
+    "no-quorum": "The answering node has no quorum and runs no groups.",
+    "not-a-member": "The answering node has quorum, but has not joined yet.",
+    "quorum-tie": "One of two nodes is silent, and the tie is not decided.",
+    "quorum-expires": "Quorum ends with the last lease from a stopped node.",
+    "quorum-device-unusable": "A node cannot use the quorum disk or witness.",
+    "quorum-paths": "A node has lost a path to the quorum disk.",
+    "node-down node-stopped": "A node has failed, or was stopped cleanly.",
+    "node-joining": "A node was added, but is not a member yet.",
+    "node-quarantined": "A node has failed too often.",
+    "node-excluded": "A node runs, but its links keep it out of the cluster.",
+    "node-unreachable": "A node is silent, and has not been declared down yet.",
+    "node-unhealthy": "A node reports a fault of its own.",
+    "node-paused": "A node accepts no groups.",
+    "node-cloned": "A second machine claims to be a node.",
+    "disk-full disk-stuck disk-slow": "A node's data directory is full or read-only, hangs, or is slow.",
+    "link-failed": "Heartbeats or connections between two running nodes are lost.",
+    "interface-failed": "A network does not work on a node.",
+    "fencing-pending fencing-failed": "A node is about to be fenced, or could not be fenced.",
+    "unfencing-failed": "A node could not restore its own access to a fabric.",
+    "fence-device-unusable": "A fence device is configured so that it cannot work.",
+    "limit-exceeded": "The groups on a node use more than its Limits.",
+    "deleted-resource-stopping": "A node is still stopping a deleted resource.",
+    "maintenance-mode": "The cluster, a node, a group or a resource is in maintenance mode.",
+    "operation-incomplete": "An operation has ended with something neither finished nor reverted.",
+    "patch-window-blocked": "A patch window is open, but its run cannot start.",
+}
+
+GROUPS: Final = {
+    "resource-failed": "A resource has failed on a node, and has not recovered.",
+    "resource-recovered": "A resource has failed recently, and is online again.",
+    "failed-in-maintenance": "A resource has failed, and maintenance mode prevents its restart.",
+    "node-not-ready": "A resource cannot run on a possible owner. Validation also checks offline groups and the owner.",
+    "second-copy": "A resource is active outside the cluster.",
+    "no-owner": "No node can take a group.",
+    "owner-unreachable owner-inactive": "A group's owner is silent, or has stopped its groups.",
+    "group-starting group-moving": "A start or move is in progress.",
+    "group-waiting group-blocked": "A constraint delays a group's start, or prevents it.",
+    "group-halted": "A group has failed over too often, and is kept offline.",
+    "group-suspended": "A group is suspended until its owner rejoins.",
+    "dependency-offline provider-offline": "A resource or group that another one needs is set to offline.",
+    "constraints-unsatisfiable": "An offline group could not start on any node.",
+    "limit-unknown": "A group uses a limit that no node has.",
+    "anti-affinity-broken": "Groups of one anti-affinity class share a node.",
+    "clients-cut-off": "A group's owner has lost the network of its clients.",
+    "restart-pending": "Changed properties take effect only after a restart.",
+    "reload-failed": "A resource has rejected changed properties, and keeps the previous values.",
+    "other-revision": "A deployment has left a resource with other values than the configured ones.",
+    "disk-space disk-paths": "A shared disk is almost full, or has lost a path.",
+    "durability": "A setting of a database can lose acknowledged commits.",
+    "resource-warning": "A resource reports any other warning.",
+    "replication-degraded no-sync-replica": "Some replicas are not in sync, or none is.",
+    "replica-out-of-sync replica-not-streaming": "One replica is not in sync, or receives nothing from the primary.",
+    "commits-blocked": "The primary waits for a synchronous replica.",
+    "type-unusable": "A resource type is missing, broken or of another version on a node.",
+    "plugin-broken": (
+        "The manifest, a template or a module of a plug-in is broken on the node that answers, or its command word is "
+        "taken."
+    ),
+    "type-hook-failed": "The code of a type has failed while it examined a resource.",
+    "primary-address-pending": "Replicas look for the primary at its new address, which waits for a restart.",
+    "primary-address-mismatch": "Replicas look for the primary at an address that it does not have.",
+    "operation-unfinished": "A restore, upgrade or adoption of a database has not finished.",
+    "server-busy": "A server has no free connection or thread. It is not restarted.",
+    "server-loading": "A server is loading or recovering its data.",
+    "server-locked-out": "A server refuses the login of the health check.",
+    "server-not-ready": "The readiness check of a program fails.",
+}
+
+LOAD_BALANCING: Final = {
+    "nlb-serves-nobody nlb-rule-unserved": "No host accepts new clients, for any port rule or for one.",
+    "nlb-host-stopped nlb-rule-stopped": "An administrator has stopped a host, or a port rule on it.",
+    "nlb-host-offline": "A host's resource is offline.",
+    "nlb-host-failed nlb-host-pending nlb-host-down": (
+        "A host has failed, is starting, or its node is down. The cluster's status reports the resource, group or "
+        "node instead."
+    ),
+    "nlb-host-disconnected nlb-link-broken": "A host is cut off, or some of its heartbeats need a relay.",
+    "nlb-probe-failed": "A port rule's probe fails on a host.",
+    "nlb-server-offline": "The resource that a port rule follows is not online on a host.",
+    "nlb-not-converged": "A host does not converge with the others.",
+    "nlb-settings-differ": "A host runs with other settings than the serving hosts.",
+    "nlb-team-incomplete": "A member of a host's team does not serve.",
+    "nlb-unknown": "The node that reports on the farm has no quorum.",
+}
+
+VALIDATION: Final = {
+    "not-checked": "A node did not answer, ran out of time, or lacks a tool.",
+    "node-ready paths-unexamined": (
+        "A node can run the groups. It did not examine paths that it gets only with a group."
+    ),
+    "maybe-active": "A resource may be active outside the cluster, or could not be probed.",
+    "pacemaker-running": "Pacemaker runs on a node.",
+    "unsafe-setting": "A server's configuration has an unsafe setting.",
+    "versions-differ": "A resource's script, image or server differs between nodes.",
+    "property-mistake": "A property is misspelled, or has a wrong value.",
+    "claim-conflict claim-invalid": (
+        "Two resources use the same unit, directory, port or address, or a claim is malformed."
+    ),
+    "type-warning": "A warning of a resource type that has no code of its own.",
+    "host-requirement": "A node lacks a program or a kernel setting that a resource type needs.",
+    "address-outside-networks": "An address is in no subnet of the cluster.",
+    "agent-unsupported no-leadership": "An OCF agent cannot replicate as configured, or nothing promotes it.",
+    "switchover-unverified": "A replica reports no position, so a move of the primary can lose writes.",
+    "shares-overlap state-shared": "A directory is shared by both SMB and NFS, or a share exposes a server's keys.",
+    "no-suspension suspension-off": "A group cannot be suspended, or its SuspendTimeout is 0.",
+    "failure-tolerated single-point-of-failure": (
+        "The failure of any one node, network or site is tolerated, or that of this one is not."
+    ),
+    "target-not-ready": "After a failure, a group would move to a node on which it probably fails.",
+    "manual-site-failover": "After a failure, a group would wait for a manual move to another site.",
+    "node-indispensable": "Failed links make quorum depend on one node.",
+    "site-missing site-empty site-without-votes": "A node has no site, or a preferred site has no nodes or no votes.",
+    "vote-still-needed": "A node with NodeWeight=0 still votes.",
+    "quorum-device-usable": "A node can use the quorum disk or witness.",
+    "witness-time witness-trial-failed": "The time that the witness takes for a decision, or a trial that failed.",
+    "no-fencing": "A node has neither a fence device nor self-fencing.",
+    "fence-device-silent fence-device-disabled": "A fence device does not respond, or is disabled.",
+    "fence-order-shared": "Fence devices have the same Order, and that is not confirmed.",
+    "lease lease-limit lease-too-short": (
+        "The lease in use, a limit that has no effect, or a node that stalls for longer than the lease tolerates."
+    ),
+    "link-timer": "The time that a bond or bridge takes to recover, compared with the lease.",
+    "network-works paths-measured": "A network works on all nodes, and the results of its measurement.",
+    "port-closed packet-loss mtu-mismatch high-latency": "A fault on a path between two machines.",
+    "query-failed node-silent": "A node that is up does not answer queries.",
+    "inventory upgrade-incomplete": "A node's release and machine, or a rolling upgrade that is not finished.",
+    "clock-offset": "A node's clock differs by more than 1 s.",
+    "disk-low sync-time": "The free space of a data directory is low, and the time of a sync in it.",
+    "reservations": "Whether a disk supports persistent reservations.",
+    "certificate-expiry": "When a certificate expires.",
+    "service-warning host-warning": "Any other warning of a node's service, or about its machine.",
+    "port-in-use releases-differ no-common-network disk-visibility": (
+        "Checks of machines that are not nodes yet (--hosts)."
+    ),
+    "nlb-hosts-mismatch": "The hosts of a farm are not its possible owners.",
+    "nlb-server-missing nlb-server-apart": (
+        "The resource that a port rule follows does not exist, or is in another group."
+    ),
+    "nlb-host-silent nlb-host-fault": "A host does not answer, or reports a fault that only it can see.",
+    "nlb-property-invalid": "A farm's property cannot be parsed.",
+}
+"""Only validation reports these. Some name a check, and the level says whether it has passed."""
+
+HOST: Final = {
+    "firewall": "firewalld, ufw, nftables or iptables blocks a port of the cluster or of a server resource.",
+    "confinement": (
+        "SELinux or AppArmor confines the cluster service, or AppArmor denies a server the files of a resource."
+    ),
+    "network-manager": (
+        "systemd-networkd would remove floating addresses when it restarts. With NetworkManager, drain a node before "
+        "you reactivate a connection."
+    ),
+    "automatic-restart": "needrestart would restart the cluster service or the unit of a Generic Service.",
+    "automatic-reboot": "unattended-upgrades or dnf-automatic reboots the machine.",
+    "boot-units": "The cluster service does not start at boot, or a service that the cluster runs does.",
+    "generation-id": "A virtual machine has no readable VM generation ID, which reveals a revert to a snapshot.",
+    "watchdog": "The watchdog is missing or held by another program, and the node needs it to fence itself.",
+}
+"""The checks of a node's operating system."""
+
+HISTORY: Final = {
+    "cluster-outage": "The whole cluster was down.",
+    "lease-lost leases-lost-together": "A running node lost its lease, or several did at the same moment.",
+    "group-stopped": "A group was down for a restart, a stop or a deletion.",
+    "failover-repeated": "A group failed over repeatedly.",
+    "monitor-died service-aborted": "A resource monitor or the cluster service ended unexpectedly.",
+    "self-fenced": "A node fenced itself.",
+    "quorum-disk-replaced": "The quorum disk was overwritten.",
+    "changes-discarded": "A node had to discard acknowledged changes.",
+    "timing-reverted": "A node lost its lease after a change of the timing profile.",
+    "notification-failed": "An event notification could not be sent.",
+}
+"""These occur only in reports about the past."""
+
+ALL: Final = NODES | GROUPS | LOAD_BALANCING | VALIDATION | HOST | HISTORY

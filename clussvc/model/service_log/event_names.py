@@ -1,0 +1,188 @@
+"""The names of events and their meanings, for ``cluster lookup``, the reference, and the search for typing errors.
+
+Related names share an entry, in which they are separated by spaces. An event that is missing here still works.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+HISTORY: Final = {
+    "audit.backup": "A backup with all keys and secrets was made.",
+    "audit.certificate": "A client certificate was issued or renewed.",
+    "audit.console_link audit.join_token": "A sign-in link or a join token was issued.",
+    "audit.database-job audit.domain-job audit.resource-job": (
+        "An administrator started a job of a database, of a file server or of a plug-in."
+    ),
+    "audit.sign_in audit.sign_out audit.session_ended": (
+        "A console session began, ended, or was ended by an administrator."
+    ),
+    "audit.sign_in_refused audit.token_refused": "A password, a link or an API token was refused.",
+    "cluster.api-token": "An API token was created or revoked.",
+    "cluster.certificate": "A client certificate was recorded or revoked, or the keys were rotated.",
+    "cluster.formed": "The cluster was created.",
+    "cluster.hold group.hold node.hold": "Maintenance mode began or ended.",
+    "cluster.level": "A rolling upgrade was finished.",
+    "cluster.more": "A change had too many events, and the rest was omitted.",
+    "cluster.outage node.outage": (
+        "The cluster or a node was out of service. The event gives the start and the duration."
+    ),
+    "cluster.properties fence.properties group.properties network.properties "
+    "node.properties resource.properties type.properties": "Properties were set.",
+    "cluster.renamed fence.renamed group.renamed network.renamed node.renamed resource.renamed": (
+        "The object was renamed."
+    ),
+    "cluster.changed fence.changed group.changed network.changed node.changed resource.changed": (
+        "The object was changed in a way that has no event of its own."
+    ),
+    "cluster.quorum": "The quorum configuration changed.",
+    "cluster.token": "A join token was created.",
+    "cluster.undo": "A change was undone.",
+    "cluster.witness cluster.witness-open cluster.witness-closed": (
+        "The witness was changed, or began or ceased to break ties."
+    ),
+    "copies.forced": "A replica was promoted although it may lack commits.",
+    "copies.in-step": "The set of replicas that are in sync changed.",
+    "fence.created fence.deleted": "A fence device was created or deleted.",
+    "fence.requested": "A fence device is about to switch a node off.",
+    "fence.switched-off fence.switched-on fence.switch-failed": (
+        "A fence device switched a node off or on, or failed to."
+    ),
+    "group.created group.deleted": "A group was created or deleted.",
+    "group.failed": "A group has failed.",
+    "group.failover_wanted": "An owner asks for the failover of a group.",
+    "group.failover_denied": "A group stays on its node, for example because it has reached its FailoverThreshold.",
+    "group.failures_cleared": "The fail counts of a group were reset.",
+    "group.instance_added group.instance_removed": "A parallel group gained or lost an instance.",
+    "group.moving group.released": "A move has begun, or the former owner has released the group.",
+    "group.placed": "A group got its first owner, or was assigned to the same node again.",
+    "group.moved": "A group has a new owner.",
+    "group.online": "A group is online.",
+    "group.offline": "A group is offline.",
+    "group.partially_online": "Only some resources of a group are online. This release does not record it.",
+    "group.overlap": "A group may have run on two nodes at once.",
+    "group.owners": "The preferred owners changed.",
+    "group.restarting resource.restarting": "A restart was requested.",
+    "group.resumed group.terminated": "A suspended group was resumed, or terminated.",
+    "group.stopping": "A group stops for a dependency or a node condition, or to make room.",
+    "group.wanted_online": "A group was set to online.",
+    "group.wanted_offline": "A group was set to offline.",
+    "interface.failed": "A node's network interface has failed.",
+    "interface.unreachable": "A node's network interface cannot reach another one.",
+    "interface.up": "A node's network interface works.",
+    "network.contact-lost network.contact-restored": "Two nodes lost or regained contact on a network.",
+    "network.cut-off network.reconnected": "A node was cut off from a network, or is connected again.",
+    "network.up": "All working interfaces of a network reach each other.",
+    "network.partitioned": "Some interfaces of a network cannot reach each other.",
+    "network.down": "All interfaces of a network have failed.",
+    "network.priorities": "The order of the internal networks changed.",
+    "nlb.health": "The hosts that serve a load-balanced cluster changed.",
+    "node.added": "A node was added.",
+    "node.addresses node.attributes node.types": (
+        "The addresses, the attributes or the installed resource types of a node changed."
+    ),
+    "node.up": "A node has joined.",
+    "node.down": "A node was declared down.",
+    "node.stopping": "A node has begun to stop.",
+    "node.stopped": "A node has stopped cleanly.",
+    "node.evicting": "The eviction of a node has begun.",
+    "node.evicted": "A node was evicted.",
+    "node.fenced node.fencing-failed node.fencing-cancelled": (
+        "A node was fenced, could not be fenced, or no longer has to be."
+    ),
+    "node.paused node.resumed": "A node was paused or drained, or was resumed.",
+    "node.quarantined": "A node was quarantined for failing too often.",
+    "node.quarantine-cleared": "The quarantine of a node ended.",
+    "node.quorum-unusable node.quorum-usable": "A node cannot use the quorum disk or witness, or can again.",
+    "node.unready node.ready": "A node cannot run a resource, or can again.",
+    "node.stalled": "A node was stalled for a large part of its lease.",
+    "node.trouble": "A node reports a fault of its own.",
+    "node.voter": "A node gained or lost its vote.",
+    "operation.started operation.cancelling": "An operation has started, or is being cancelled.",
+    "operation.succeeded operation.failed operation.cancelled operation.rolled_back": "An operation has ended.",
+    "operation.dismissed": "An operation is no longer reported as a problem.",
+    "resource.created resource.deleted resource.moved": "A resource was created, deleted, or moved to another group.",
+    "resource.dependency_added resource.dependency_removed resource.alternatives": (
+        "The dependencies of a resource changed."
+    ),
+    "resource.owner_added resource.owner_removed resource.owners": "The possible owners of a resource changed.",
+    "resource.checkpoints": "The checkpoints of a resource changed.",
+    "resource.wanted_online resource.wanted_offline": "A resource was set to online or offline.",
+    "resource.online resource.offline": "A resource is online or offline.",
+    "resource.fail_asked": "An administrator asked for a resource to fail.",
+    "resource.failed": "A resource has failed. The event gives the reason.",
+    "resource.killed": "A resource was killed during a planned stop.",
+    "resource.reload_failed": "A resource has rejected changed properties.",
+    "resource.second_copy resource.second_copy_ended": "A resource also runs outside the cluster, or no longer does.",
+    "resource.warning resource.warning_cleared": "A resource reports a warning, or no longer does.",
+    "resource.event": "A resource reports something that has happened once.",
+    "type.registered type.deleted": "A resource type was registered or unregistered.",
+    "history.gap": "The answering node lacks some events.",
+}
+"""The events of the event history."""
+
+LOCAL: Final = {
+    "coordinator.resigned": "The node lets another one coordinate, because its own links are poor.",
+    "monitor.died": "A resource monitor has exited.",
+    "monitor.isolated": "A resource was given a monitor of its own after monitors had died.",
+    "node.addresses-refused": "The cluster has refused the node's changed addresses.",
+    "node.admitted": "The node has joined the cluster.",
+    "node.releasing": "The node is suspending or terminating all its resources.",
+    "notification.test": "The message of 'cluster notification test', which only the notification channels receive.",
+    "property.lost": "A value that a resource has written could not be stored.",
+    "quorum.disk-lost quorum.disk-reached": "The node cannot use the quorum disk, or can again.",
+    "quorum.disk-rewritten": "The quorum disk was overwritten.",
+    "quorum.owned quorum.lost": "The node owns the quorum disk, or no longer does.",
+    "quorum.tie quorum.tie-broken": "The other of two nodes is silent, or this node continues without it.",
+    "resource.log": "A resource has logged a line.",
+    "timing.reverting": "The node returns to the previous timing profile, because the new one has failed.",
+    "witness.lost witness.reached": "The node cannot reach the witness, or can again.",
+}
+"""The events of one node, which go to its service log and to notifications."""
+
+LOG_ONLY: Final = {
+    "fence.begins fence.done fence.failed fence.on": "The node runs a fence agent, and its result.",
+    "fence.self fence.used": "The node fences itself, and the outcome of each method.",
+    "quorum.forced": "The node was started with forced quorum.",
+}
+"""Notable lines of the service log."""
+
+ALL: Final = HISTORY | LOCAL | LOG_ONLY
+EVENTS: Final = tuple(name for names in ALL for name in names.split())
+
+NUMBERS: Final = {
+    "node.added": 1007,
+    "node.evicted": 1011,
+    "quorum.disk-lost": 1034,
+    "quorum.lost": 1038,
+    "cluster.formed": 1061,
+    "node.up": 1062,
+    "node.admitted": 1062,
+    "node.stopped": 1063,
+    "resource.failed": 1069,
+    "network.contact-restored": 1122,
+    "network.contact-lost": 1123,
+    "interface.unreachable": 1126,
+    "interface.failed": 1127,
+    "network.up": 1128,
+    "network.partitioned": 1129,
+    "network.down": 1130,
+    "node.down": 1135,
+    "monitor.died": 1146,
+    "node.releasing": 1177,
+    "group.wanted_online": 1200,
+    "group.online": 1201,
+    "group.failed": 1202,
+    "group.wanted_offline": 1203,
+    "group.offline": 1204,
+    "group.failover_denied": 1254,
+    "quorum.owned": 1560,
+    "witness.reached": 1561,
+    "node.quorum-usable": 1561,
+    "witness.lost": 1562,
+    "node.quorum-unusable": 1562,
+    "node.voter": 1564,
+    "group.moved": 1641,
+    "node.quarantined": 1672,
+}
+"""The event numbers of MSCS. An event may have its number only for some of its causes."""

@@ -1,0 +1,82 @@
+"""Problem codes, events, metrics and alert rules."""
+
+from __future__ import annotations
+
+import importlib
+import re
+from collections.abc import Iterator, Mapping
+
+import yaml
+from prometheus_client.core import Metric
+
+from clussvc.diagnostics import problem_codes
+from clussvc.diagnostics.assessment import Assessment
+from clussvc.metrics.event_counts import EventCounts
+from clussvc.metrics.families import MetricsInput, families
+from clussvc.model.service_log import event_names
+from clussvc.packages.discovery import has_part
+from clussvc.resources.types.manifests import BUILT_IN
+from tests.cli.fake_access import FakeAccess
+from tests.docs.generate.markdown import code, from_help, table
+from tests.docs.pages import ROOT
+
+
+def _problems(meanings: Mapping[str, str]) -> str:
+    return table(("Code", "Meaning"), ((code(*codes.split()), from_help(text)) for codes, text in meanings.items()))
+
+
+def _events(meanings: Mapping[str, str]) -> str:
+    rows = []
+    for names, meaning in meanings.items():
+        numbers = [str(event_names.NUMBERS[name]) for name in names.split() if name in event_names.NUMBERS]
+        rows.append((code(*names.split()), ", ".join(numbers), from_help(meaning)))
+    return table(("Event", "Number", "Meaning"), rows)
+
+
+def _all_families() -> Iterator[Metric]:
+    """Scrape an empty cluster. A family is declared even if it has no series."""
+    access = FakeAccess("DOCS")
+    config, view = access.config(), access.view()
+    assessment = Assessment(config, view, 0)
+    yield from families(
+        MetricsInput(
+            config=config, view=view, assessment=assessment, certificates={}, losses={}, tally=EventCounts(access)
+        )
+    )
+    for manifest in BUILT_IN:
+        if has_part(manifest, "exporter"):
+            yield from importlib.import_module(f"{manifest.package}.exporter").metrics(assessment)
+
+
+def _metrics() -> str:
+    rows = [
+        (code(family.name + "_total" * (family.type == "counter")), code(*family._labelnames[1:]), family.documentation)
+        for family in _all_families()
+    ]
+    return table(("Metric", "Labels", "Meaning"), sorted(rows))
+
+
+def _alerts() -> str:
+    groups = yaml.safe_load((ROOT / "packaging/monitoring/alerts.yml").read_text())["groups"]
+    rows = []
+    for rule in (rule for group in groups for rule in group["rules"] if "alert" in rule):
+        summary = re.sub(
+            r"\{\{ \$(?:labels\.)?(\w+).*?\}\}", lambda name: name[1].upper(), rule["annotations"]["summary"]
+        )
+        rows.append((code(rule["alert"]), rule["labels"]["severity"], rule.get("for", ""), summary))
+    return table(("Alert", "Severity", "After", "Summary"), rows)
+
+
+PARTS = {
+    "problems of nodes": lambda: _problems(problem_codes.NODES),
+    "problems of groups": lambda: _problems(problem_codes.GROUPS),
+    "problems of load balancing": lambda: _problems(problem_codes.LOAD_BALANCING),
+    "problems of validation": lambda: _problems(problem_codes.VALIDATION),
+    "problems of hosts": lambda: _problems(problem_codes.HOST),
+    "problems of the past": lambda: _problems(problem_codes.HISTORY),
+    "events of the history": lambda: _events(event_names.HISTORY),
+    "events of a node": lambda: _events(event_names.LOCAL),
+    "events of the log": lambda: _events(event_names.LOG_ONLY),
+    "metrics": _metrics,
+    "alerts": _alerts,
+}

@@ -1,0 +1,56 @@
+"""The catalogues of problem codes and events have what the source reports."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+
+from clussvc.diagnostics import problem_codes
+from clussvc.diagnostics.history.patterns import KNOWN_PATTERNS, PROBLEM_CODES
+from clussvc.model.service_log import event_names
+from tests.docs.pages import ROOT
+
+PROBLEM_SOURCES = [*(ROOT / "clussvc/diagnostics").rglob("*.py"), ROOT / "clussvc/nlb/farm_state.py"]
+EVENT_SOURCES = [*(ROOT / "clussvc/global_update").rglob("*.py"), *(ROOT / "clussvc/core").glob("*.py")]
+CODE_ARGUMENT = {"passed": 0, "warning": 0, "failure": 0, "result": 1, "_problem": 1}
+
+
+def code_expressions(tree: ast.AST) -> Iterator[ast.expr]:
+    """Yield the arguments that are codes, and the values that are assigned to a variable ``code``."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.keyword) and node.arg == "code":
+            yield node.value
+        elif isinstance(node, ast.Call):
+            position = CODE_ARGUMENT.get(ast.unparse(node.func).rpartition(".")[2])
+            yield from () if position is None else node.args[position : position + 1]
+        elif isinstance(node, ast.Assign) and ast.unparse(node.targets[0]).startswith("(code,"):
+            yield from getattr(node.value, "elts", ())[:1]
+
+
+def test_every_problem_code_has_a_meaning() -> None:
+    codes = {*PROBLEM_CODES.values()}
+    for path in PROBLEM_SOURCES:
+        for expression in code_expressions(ast.parse(path.read_text())):
+            values = [expression.body, expression.orelse] if isinstance(expression, ast.IfExp) else [expression]
+            codes |= {value.value for value in values if isinstance(value, ast.Constant)}
+    explained = {code for entry in problem_codes.ALL for code in entry.split()}
+
+    assert {"no-quorum", "node-down", "clock-offset", "nlb-probe-failed"} <= codes
+    assert codes - explained == set()
+    assert all(re.fullmatch("[a-z]+(-[a-z]+)*", code) for code in explained)
+
+
+def test_every_pattern_has_a_code() -> None:
+    assert KNOWN_PATTERNS.keys() <= PROBLEM_CODES.keys()
+
+
+def test_every_event_of_the_core_has_a_meaning_and_its_number() -> None:
+    source = "".join(path.read_text() for path in EVENT_SOURCES)
+    names = set(re.findall(r'"([a-z]+\.[a-z_-]+)",', source))
+    numbers = {int(number) for number in re.findall(r"\b1[0-6]\d\d\b(?=[,)]| if| else)", source)}
+
+    assert {"group.moved", "node.down"} <= names
+    assert names - set(event_names.EVENTS) == set()
+    assert numbers - set(event_names.NUMBERS.values()) == set()
+    assert event_names.NUMBERS.keys() <= set(event_names.EVENTS)
