@@ -60,6 +60,7 @@ def main() -> int:
         contender = Clussvc(lab, arguments.profile)
         contender.begin()
         eventually(contender.ready, "the cluster is ready", timeout_s=120)
+        contender.await_lease()
         measured = measure(lab, arguments.minutes, arguments.busy)
     result = {
         "profile": arguments.profile,

@@ -1,6 +1,6 @@
 """Replicated PostgreSQL benchmark: commit outage, loss of acknowledged commits, and throughput cost.
 
-``python -m benchmarks.postgresql_replicas [--contenders lan,fast,patroni,patroni-tuned] [--faults crash,move]`` runs a
+``python -m benchmarks.postgresql_replicas [--contenders auto,lan,patroni,patroni-tuned] [--faults crash,move]`` runs a
 primary and two replicas in the lab, under pgbench and a client that commits a hundred numbers a second. The outage is
 the longest gap between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``), all replicas
 are in sync and a random delay passes. Afterwards every acknowledged number is verified. All contenders have the default
@@ -36,13 +36,17 @@ from typing import Any
 
 from benchmarks.peers.patroni import TUNED, ArchivingPatroni, Patroni
 from benchmarks.postgresql import RESULTS, table
+from benchmarks.support.lease import await_quiet_lease, lease_ms
 from benchmarks.support.machine import machine
 from benchmarks.support.wal_archive import Archive, temporary_archive
+from clussvc.model.settings import AUTO
 from cluster_cli.lab.lab import Lab, signal_all
 from tests.lab.commit_client import PROGRAMS, PgbenchLoad, as_postgres
 from tests.lab.replicated_database import FAULTS, MOUNT_POINT, Database
 
 PEERS = {"patroni": {}, "patroni-tuned": TUNED}
+PATRONI_LOOP_S = 10
+"""How often Patroni renews its leader key by default. A crash can come at any phase of that period."""
 RATE_HZ = 200
 """pgbench rate during faults. It leaves some processor time for the three machines, which share the cores."""
 
@@ -80,10 +84,14 @@ def outages(
         load = PgbenchLoad(database.lab, database.address, rate_hz=RATE_HZ)
         try:
             for fault in faults * rounds:
-                found = {
-                    "contender": f"{contender}: {fault}",
-                    **asdict(database.run_fault(fault, after_s=rng.random())),
-                }
+                if contender == AUTO:
+                    await_quiet_lease(database.cluster)
+                found = {"contender": f"{contender}: {fault}", "fault": fault}
+                if contender in PEERS:
+                    phase_s = PEERS[contender].get("loop_wait", PATRONI_LOOP_S) if fault == "crash" else 1
+                else:
+                    phase_s, found["lease_ms"] = 1, lease_ms(database.cluster)
+                found |= asdict(database.run_fault(fault, after_s=rng.uniform(0, phase_s)))
                 print(found, flush=True)
                 yield found
         finally:

@@ -11,6 +11,7 @@ import json
 import os
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
@@ -25,33 +26,32 @@ RESULTS: Final = Path(__file__).parents[1] / "results"
 SCENARIOS: Final = (*FAULTS, "patch", "good")
 
 
-def measure(names: list[str], deployments: int) -> dict[str, Any]:
-    """Run the scenarios one after the other on the same cluster."""
-    results = {}
+def measure(names: list[str], deployments: int) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Run the scenarios one after the other on the same cluster, and yield the name and the figures of each."""
     with open_setting() as setting:
         for name in names:
             if name == "good":
-                results[name] = scenarios.good_deployments(setting, deployments)
+                figures = scenarios.good_deployments(setting, deployments)
             elif name == "patch":
-                results[name] = scenarios.patching(setting)
+                figures = scenarios.patching(setting)
             else:
-                results[name] = scenarios.bad_deployment(setting, name)
-            results[name]["load"] = os.getloadavg()[0]
-            print(f"{name}: {json.dumps(results[name])}", flush=True)
-    return results
+                figures = scenarios.bad_deployment(setting, name)
+            figures["load"] = os.getloadavg()[0]
+            print(f"{name}: {json.dumps(figures)}", flush=True)
+            yield name, figures
 
 
 def main() -> int:
     """Run the benchmark, print the results and save them."""
     parser = argparse.ArgumentParser(prog="applications", description="Measure deployments and patching under load.")
     parser.add_argument("--scenarios", type=lambda text: text.split(","), default=list(SCENARIOS))
-    parser.add_argument("--deployments", type=int, default=20, help="the number of good deployments")
+    parser.add_argument("--deployments", type=int, default=5, help="the number of good deployments")
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.scenarios if name not in SCENARIOS]:
         parser.error(f"unknown scenario {', '.join(unknown)}; there are {', '.join(SCENARIOS)}")
     if obstacle := missing():
         parser.error(obstacle)
-    results = {"machine": machine(), "scenarios": measure(arguments.scenarios, arguments.deployments)}
+    results = {"machine": machine(), "scenarios": dict(measure(arguments.scenarios, arguments.deployments))}
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"applications-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.write_text(json.dumps(results, indent=2) + "\n")

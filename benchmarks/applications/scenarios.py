@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import dataclasses
 import time
 from collections.abc import Mapping
 from typing import Any, Final
 
 from benchmarks.applications.figures import HOSTS, application_times, request_figures
 from benchmarks.applications.setting import Setting, write_release
+from clussvc.model.config import Group
 from cluster_cli.lab.lab import eventually
 
-GOOD_HEALTHY_S: Final = 1
+MIN_HEALTHY_S: Final = next(field.default for field in dataclasses.fields(Group) if field.name == "min_healthy_s")
 READY_TIMEOUT: Final = "20s"
 """Shortens the run. By default, a program has three minutes to become ready."""
 AFTERMATH_S: Final = 2
@@ -31,19 +33,19 @@ echo 'deb [trusted=yes] file:/srv/packages ./' >/etc/apt/sources.list
 
 
 def good_deployments(setting: Setting, count: int) -> dict[str, Any]:
-    """Deploy good releases, and time one planned move after each."""
+    """Deploy good releases with default settings, and time one planned move after each."""
     rounds = []
     with setting.load() as requests:
         for number in range(1, count + 1):
             release = f"good-{time.time_ns()}"
             file = write_release(setting.directory, release)
-            deployed = setting.cluster("deploy", file, "--min-healthy", f"{GOOD_HEALTHY_S}s")
+            deployed = setting.cluster("deploy", file)
             assert deployed.exit_code == 0, deployed.output
             moved = setting.cluster("group", "move", "MOVING", "--wait")
             assert moved.exit_code == 0, moved.output
             drains_s = [event["at_ms"] / 1000 for event in setting.events(deployed.start_s) if _begins_drain(event)]
             spent = application_times(setting.journal(), drains_s, release)
-            own_s = (deployed.took_s - sum(spent.values())) / HOSTS - GOOD_HEALTHY_S
+            own_s = (deployed.took_s - sum(spent.values())) / HOSTS - MIN_HEALTHY_S
             per_instance = {name: total_s / HOSTS for name, total_s in spent.items()}
             rounds.append({"took_s": deployed.took_s, **per_instance, "own_s": own_s, "move_s": moved.took_s})
             print(f"deployment {number}: {rounds[-1]}", flush=True)

@@ -1,4 +1,4 @@
-"""The results as Markdown, for the terminal and for docs/performance.md."""
+"""The results as Markdown tables."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 LABELS: Final = {
-    "exits": "release exits",
-    "hangs": "release hangs",
-    "never-ready": "release is never ready",
-    "exits-later": "release exits 3 s after it is ready",
-    "hangs-later": "release hangs 3 s after it is ready",
-    "patch": "patching",
-    "good": "good deployments",
+    "exits": "Release exits",
+    "hangs": "Release hangs",
+    "never-ready": "Release is never ready",
+    "exits-later": "Release exits 3 s after it is ready",
+    "hangs-later": "Release hangs 3 s after it is ready",
+    "patch": "Patching",
+    "good": "Good releases",
 }
 COLUMNS: Final = (("new", "keep-alive", "slow"), ("read",), ("write",))
 TIMES: Final = {
@@ -31,13 +31,21 @@ def tables(results: Mapping[str, Any]) -> str:
     lines = [
         f"Measured on {about['date']}, while this machine had a load of {load:.1f} on {about['cores']} cores (median).",
         "",
-        "| scenario | outcome | failed without database | failed reads | failed writes | late | lost commits"
-        " | most instances out |",
-        "|---|---|---|---|---|---|---|---|",
-        *(_row(name, figures) for name, figures in scenarios.items()),
+        requests_table(scenarios),
     ]
     if "good" in scenarios:
         lines += ["", *_times(scenarios["good"]["rounds"])]
+    return "\n".join(lines)
+
+
+def requests_table(scenarios: Mapping[str, Any]) -> str:
+    """Return the outcome and the failed requests of every scenario."""
+    lines = [
+        "| Scenario | Outcome | Failed requests without database | Failed reads | Failed writes | Late | Lost commits"
+        " | Most instances out |",
+        "|---|---|---|---|---|---|---|---|",
+        *(_row(name, figures) for name, figures in scenarios.items()),
+    ]
     return "\n".join(lines)
 
 
@@ -58,7 +66,8 @@ def _row(name: str, figures: Mapping[str, Any]) -> str:
 
 def _outcome(name: str, figures: Mapping[str, Any]) -> str:
     if name == "good":
-        return f"{len(figures['rounds'])} deployed"
+        took_s = statistics.median(deployment["took_s"] for deployment in figures["rounds"])
+        return f"{len(figures['rounds'])} deployed, in {took_s:.0f} s each (median)"
     if name == "patch":
         nodes = f"{figures['upgraded']} nodes upgraded, {figures['rebooted']} rebooted"
         return f"{nodes} in {figures['took_s']:.0f} s; switchovers: {figures['switchovers']}"

@@ -1,5 +1,9 @@
 """Command line of the fault matrix, ``python -m benchmarks.faults``. docs/performance.md describes the method.
 
+Besides the partial faults of that page, ``--faults`` accepts ``crash``, ``slow-crash`` (with slow syncs on all nodes),
+``stalls``, and ``links``: every pattern of one-way link failures that leaves two nodes connected. For clussvc, a trial
+also checks that two nodes can still commit a change, and after a link pattern that every node reports a broken link.
+
 Needs root, nftables, a C compiler, and for the other products ``script/setup-system --migration`` and ``--postgresql``.
 """
 
@@ -15,7 +19,7 @@ import sys
 import tempfile
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -47,20 +51,24 @@ def _running(name: str, logs: Path) -> Iterator[Subject]:
                     shutil.copy(node.log, logs / f"{name}-{time.strftime('%H%M%S')}-{node.name}.log")
 
 
-def _measure(name: str, arguments: argparse.Namespace) -> Iterator[Row]:
-    """Run all trials of one contender. Its cluster is replaced only if it does not recover."""
+def measure(
+    name: str, faults: Sequence[str], placements: Sequence[bool], logs: Path, hold_s: float = 0
+) -> Iterator[Row]:
+    """Run each fault once for each placement, which is whether the owner coordinates.
+
+    The cluster is replaced only if it does not recover.
+    """
     entry = CONTENDERS[name]
-    faults = [fault for fault in arguments.faults if entry.slow_disks or fault != "slow-crash"]
-    placements = PLACEMENTS[arguments.owner_coordinates] if name.startswith("clussvc") else [False]
-    pending = deque((fault, together) for together in placements * arguments.rounds for fault in faults)
+    faults = [fault for fault in faults if entry.slow_disks or fault != "slow-crash"]
+    pending = deque((fault, together) for together in placements for fault in faults)
     failed_setups = 0
     while pending:
         row = None
         try:
-            with _running(name, arguments.output.with_suffix(".logs")) as subject:
+            with _running(name, logs) as subject:
                 while pending:
                     fault, together = pending[0]
-                    options = {"owner_coordinates": together, "hold_s": arguments.hold}
+                    options = {"owner_coordinates": together, "hold_s": hold_s}
                     row = {"contender": name, "fault": fault, **options, **trial.run(subject, entry, fault, **options)}
                     pending.popleft()
                     yield row | {"lost": subject.lost(repair(subject))}
@@ -116,7 +124,9 @@ def main() -> int:
         if (program := CONTENDERS[name].program) and shutil.which(program) is None:
             print(f"{name}: skipped, since {program} is not installed", flush=True)
             continue
-        for row in _measure(name, arguments):
+        placements = PLACEMENTS[arguments.owner_coordinates] if name.startswith("clussvc") else [False]
+        logs = arguments.output.with_suffix(".logs")
+        for row in measure(name, arguments.faults, placements * arguments.rounds, logs, arguments.hold):
             results["trials"].append(row)
             arguments.output.write_text(json.dumps(results, indent=1) + "\n")
             print(_line(row), flush=True)

@@ -3,21 +3,20 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
 from benchmarks.faults import servers
-from benchmarks.peers.clussvc import GROUP, QUIET_PERIOD_S, Clussvc
+from benchmarks.peers.clussvc import GROUP, Clussvc
 from benchmarks.peers.contender import Contender, server_of
 from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
 from benchmarks.peers.patroni import Patroni
-from clussvc.membership.adaptive.policy import STEPS_MS
-from clussvc.model.settings import AUTO, AUTO_START_MS, auto_timing
-from cluster_cli.lab.lab import Lab, Node, WaitTimeout, eventually
+from benchmarks.support import lease
+from clussvc.model.settings import AUTO
+from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.lab import replicated_database
 from tests.lab.cluster import Cluster
 from tests.lab.replicated_database import MOUNT_POINT, Database
@@ -25,7 +24,6 @@ from tests.releases.released import RELEASES, released
 
 RATE_HZ: Final = 50
 SETTLE_TIMEOUT_S: Final = 60.0
-LEASE_TIMEOUT_S: Final = 15.0
 PREVIOUS: Final = f"clussvc-{RELEASES[-1].version}"
 
 Answers = Callable[[], list[float]]
@@ -36,7 +34,6 @@ class Web:
     """An address and a web server."""
 
     group = GROUP
-    quiet_lease_ms = STEPS_MS[0]
 
     def __init__(self, lab: Lab, manager: Contender, cluster: Cluster | None = None) -> None:
         self.lab, self.cluster, self._manager = lab, cluster, manager
@@ -78,7 +75,6 @@ class Postgresql:
     """A primary and two replicas."""
 
     group = replicated_database.GROUP
-    quiet_lease_ms = AUTO_START_MS
 
     def __init__(self, database: Database, cluster: Cluster | None = None) -> None:
         self.lab, self.cluster, self._database = database.lab, cluster, database
@@ -129,7 +125,7 @@ def assign_roles(subject: Subject, *, owner_coordinates: bool) -> list[Node]:
     owner, cluster = subject.settle(), subject.cluster
     coordinator = None
     if cluster is not None:
-        cluster.command("/prop", f"TimingQuietPeriod={QUIET_PERIOD_S}")
+        lease.shorten_quiet_period(cluster)
         coordinator = cluster.coordinator(owner)
         suitable = [node for node in subject.lab.nodes if (node.name == coordinator) == owner_coordinates]
         assert suitable, "there is no coordinator"
@@ -141,11 +137,7 @@ def assign_roles(subject: Subject, *, owner_coordinates: bool) -> list[Node]:
 
 def lease_ms(subject: Subject) -> int:
     """Return clussvc's current lease, or 0 for another product."""
-    if subject.cluster is None:
-        return 0
-    status = subject.cluster.query("/status", on=subject.lab[1])
-    assert status is not None, "NODE1 does not answer"
-    return status["lease_ms"]
+    return 0 if subject.cluster is None else lease.lease_ms(subject.cluster)
 
 
 def await_quiet_lease(subject: Subject, before_ms: int) -> None:
@@ -155,11 +147,7 @@ def await_quiet_lease(subject: Subject, before_ms: int) -> None:
     """
     if subject.cluster is None:
         return
-    with contextlib.suppress(WaitTimeout):
-        eventually(lambda: lease_ms(subject) <= subject.quiet_lease_ms, "the lease is short", timeout_s=LEASE_TIMEOUT_S)
-    if before_ms > subject.quiet_lease_ms:
-        # The longer detection time applies until the last long lease has run out.
-        time.sleep(auto_timing(before_ms).down_after_ms() / 1000)
+    lease.await_quiet_lease(subject.cluster, before_ms)
     subject.cluster.command("/prop", "TimingQuietPeriod", "/usedefault")
 
 

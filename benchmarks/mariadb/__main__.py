@@ -1,4 +1,13 @@
-"""Command line of the MariaDB benchmarks, ``python -m benchmarks.mariadb``. docs/performance.md has the method.
+"""Command line of the MariaDB benchmarks, ``python -m benchmarks.mariadb``.
+
+``faults`` takes one database through mixed faults under write load, on disks that lose unsynced writes in a crash.
+After each fault, the primary must have every acknowledged commit, two servers must never have been writable at once,
+commits must have resumed, and all servers must have equal table checksums. The campaign checks safety, not speed: its
+stalls make ``auto`` lengthen the lease. ``--first N --faults 1`` repeats trial N. To see the checks fail, run
+``--control --only isolate,power-loss --faults 2``.
+
+``compare`` measures the failover beside Pacemaker, the switchover beside PostgreSQL, and the commit rate beside three
+servers that have the same durability settings and no cluster manager.
 
 Needs root, nftables, a C compiler, MariaDB with mariadb-backup, and for the comparisons Pacemaker and PostgreSQL.
 """
@@ -100,7 +109,6 @@ def _path(arguments: argparse.Namespace, name: str) -> Path:
 
 
 def _run_campaign(arguments: argparse.Namespace) -> bool:
-    # The report takes only campaigns that have every kind of fault.
     is_selection = arguments.only or arguments.first > 1 or arguments.faults < len(KINDS)
     path = _path(arguments, "control" if arguments.control else "selection" if is_selection else "faults")
     skipped = arguments.first - 1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import random
 import re
@@ -20,6 +21,7 @@ from benchmarks.mariadb.by_hand import ByHand, durability_of
 from benchmarks.mariadb.checks import Row
 from benchmarks.mariadb.databases import Managed, MariaDB, new_lab
 from benchmarks.mariadb.pacemaker import PacemakerMariaDB
+from benchmarks.support.lease import await_quiet_lease, lease_ms
 from clussvc.model.settings import AUTO
 from cluster_cli.lab.lab import Lab
 from tests.lab.replicated_database import Database
@@ -54,14 +56,23 @@ def _measure(contender: str, database: Database, fault: str, after_s: float) -> 
     return {"contender": contender, **asdict(result), "load": round(os.getloadavg()[0], 1)}
 
 
+def outages(contender: str, faults: Sequence[str], rounds: int, rng: random.Random, logs: Path) -> Iterator[Row]:
+    """Yield the outage of each fault. With its default timing, clussvc first gets the lease of a quiet network."""
+    with new_lab() as lab, _running(CRASH_CONTENDERS[contender](lab), logs) as database:
+        # Spread the faults evenly over the period of the contender's timers, since there are only a few.
+        offset = rng.random()
+        for index, fault in itertools.product(range(rounds), faults):
+            row: Row = {"fault": fault}
+            if contender == "clussvc":
+                await_quiet_lease(database.cluster)
+                row["lease_ms"] = lease_ms(database.cluster)
+            yield row | _measure(contender, database, fault, database.phase_s * (index + offset) / rounds)
+
+
 def crash(contenders: Sequence[str], rounds: int, rng: random.Random, logs: Path) -> Iterator[Row]:
     """Yield the outage of each crash of the primary's node."""
     for contender in contenders:
-        with new_lab() as lab, _running(CRASH_CONTENDERS[contender](lab), logs) as database:
-            # Spread the crashes evenly over the period of the contender's timers, since there are only a few.
-            offset = rng.random()
-            for index in range(rounds):
-                yield _measure(contender, database, "crash", database.phase_s * (index + offset) / rounds)
+        yield from outages(contender, ["crash"], rounds, rng, logs)
 
 
 def switchover(rounds: int, rng: random.Random, logs: Path) -> Iterator[Row]:

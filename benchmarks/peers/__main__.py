@@ -33,11 +33,11 @@ import statistics
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from benchmarks.peers.clussvc import Clussvc
+from benchmarks.peers.clussvc import Clussvc, NewCluster, PausedCluster
 from benchmarks.peers.contender import Contender, server_of
 from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
@@ -56,13 +56,15 @@ FAULTS: Final = ("crash", "leader", "cut", "mute", "server", "daemon", "move")
 
 CONTENDERS: Final[dict[str, tuple[str, Callable[[Lab], Contender]]]] = {
     "clussvc-auto": ("", lambda lab: Clussvc(lab, "auto")),
+    "clussvc-new": ("", NewCluster),
+    "clussvc-paused": ("", PausedCluster),
     "clussvc-lan": ("", lambda lab: Clussvc(lab, "lan")),
     "clussvc-fast": ("", lambda lab: Clussvc(lab, "fast")),
     "clussvc-fast-address": ("", lambda lab: Clussvc(lab, "fast", alone=True)),
     "pacemaker-default": ("pacemakerd", lambda lab: Pacemaker(lab, None, "1s")),
     "pacemaker-tuned": ("pacemakerd", lambda lab: Pacemaker(lab, 300, "200ms")),
     "clussvc-disk": ("tgtd", lambda lab: Clussvc(lab, "lan", disk=True)),
-    "clussvc-witness": ("", lambda lab: Clussvc(lab, "lan", witness=True)),
+    "clussvc-witness": ("", lambda lab: Clussvc(lab, "auto", witness=True)),
     "pacemaker-qdevice": ("corosync-qdevice", lambda lab: Pacemaker(lab, None, "1s", qdevice=True)),
     "pacemaker-qdevice-tuned": ("corosync-qdevice", lambda lab: Pacemaker(lab, 300, "200ms", qdevice=True)),
     "keepalived-1": ("keepalived", lambda lab: Keepalived(lab, "1")),
@@ -84,20 +86,24 @@ PACKAGES: Final = {
 class Round:
     """One fault and the recovery from it."""
 
-    def __init__(self, lab: Lab, contender: Contender, fault: str, rng: random.Random) -> None:
+    def __init__(self, lab: Lab, contender: Contender, fault: str, rng: random.Random, return_s: float) -> None:
         self._lab = lab
         self._contender = contender
         self._fault = fault
         self._chance = rng
+        self._return_s = return_s
 
     def run(self) -> dict[str, Any]:
         """Run the round and return its results. Times are in seconds."""
         contender = self._contender
         self._ready()
         victim = self._victim()
+        if isinstance(contender, Clussvc):
+            contender.await_lease()
         # A new probe for each round keeps its file short, which is reread at every poll.
         probe = self._lab.probe(rate_hz=RATE_HZ)
         probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_TIMEOUT_S)
+        lease_ms = contender.lease_ms() if isinstance(contender, Clussvc) else 0
         time.sleep(self._chance.uniform(0, contender.phase_s))
         fault_s = time.monotonic()
         self._inject(victim)
@@ -119,6 +125,7 @@ class Round:
             "from": gap.before.node,
             "to": gap.after.node,
             "gap_on_return_s": round(return_s, 4),
+            "lease_ms": lease_ms,
         }
 
     def _ready(self) -> None:
@@ -168,17 +175,18 @@ class Round:
                 victim.heal()
         self._contender.after(victim)
         self._ready()
-        time.sleep(RETURN_S)
+        time.sleep(self._return_s)
         probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_TIMEOUT_S)
         gap = longest_gap(probe.attempts(), since_s=back_s)
         assert gap is not None
         return gap.length_s
 
 
-def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[str, Any]]:
+def measure(
+    tag: str, faults: list[str], rounds: int, seed: int, return_s: float = RETURN_S
+) -> Iterator[dict[str, Any]]:
     """Run all rounds of one contender, alternating between the faults."""
     _, make = CONTENDERS[tag]
-    found = []
     rng = random.Random(seed)
     nodes = 2 if tag in TWO_NODES else 3
     with (
@@ -193,16 +201,13 @@ def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[st
             for fault in faults:
                 if fault not in contender.faults:
                     continue
-                row = Round(lab, contender, fault, rng).run()
-                found.append({"contender": contender.name, "tag": tag, "round": number, **row})
+                row = Round(lab, contender, fault, rng, return_s).run()
                 print(
                     f"{contender.name:<40} {fault:<7} {row['outage_s']:8.3f} s  {row['from']} -> {row['to']}"
                     f"   on return {row['gap_on_return_s']:.3f} s",
                     flush=True,
                 )
-        for one in found:
-            one["version"] = contender.version()
-    return found
+                yield {"contender": contender.name, "version": contender.version(), "round": number, **row}
 
 
 def table(rounds: list[dict[str, Any]]) -> str:

@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import subprocess
+import time
 
 from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_command, server_of
+from benchmarks.support.lease import await_quiet_lease, lease_ms
 from clussvc import __version__
-from clussvc.membership.adaptive.policy import STEPS_MS
-from clussvc.model.settings import AUTO
+from clussvc.model.settings import AUTO, AUTO_START_MS
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
-from cluster_cli.lab.lab import VIP, Lab, Node, environment
+from cluster_cli.lab.hiccups import paused
+from cluster_cli.lab.lab import VIP, Lab, Node, environment, eventually
 from tests.lab.cluster import Cluster
 from tests.lab.iscsi_target import IscsiTarget
 from tests.lab.witness_daemon import WitnessDaemon
 
 GROUP = "WEB"
-QUIET_PERIOD_S = 2
-"""Under ``auto``, each round waits for the lease of a quiet network. The default period would take five minutes."""
+PAUSE_S = 3
 
 
 class Clussvc:
@@ -55,8 +56,6 @@ class Clussvc:
         cluster.form(self._profile, quorum=self._storage.url if self._storage else "majority")
         if self._witness is not None:
             cluster.command("/quorum", *self._witness.options("lab"))
-        if self._profile == AUTO:
-            cluster.command("/prop", f"TimingQuietPeriod={QUIET_PERIOD_S}")
         cluster.command("group", GROUP, "/create")
         private = (f"Address={VIP}", f"SubnetMask={NETMASK_BITS}")
         cluster.command("res", "IP", "/create", f"/group:{GROUP}", "/type:IP Address", "/priv", *private)
@@ -88,11 +87,18 @@ class Clussvc:
             return False
         if not all(node.up and node.service() is not None and self._cluster.is_active_member(node) for node in nodes):
             return False
-        if self._profile == AUTO and self._cluster.query("/status", on=nodes[0])["lease_ms"] != STEPS_MS[0]:
-            return False
         if self._witness is not None and not all(map(self._has_open_witness, nodes)):
             return False
         return set(self._cluster.node_states(nodes[0]).values()) == {"Up"} and self.active() is not None
+
+    def await_lease(self) -> None:
+        """Under ``auto``, wait for the lease of a quiet network."""
+        if self._profile == AUTO:
+            await_quiet_lease(self._cluster)
+
+    def lease_ms(self) -> int:
+        """Return the current lease."""
+        return lease_ms(self._cluster)
 
     def _has_open_witness(self, node: Node) -> bool:
         quorum = self._cluster.query("/quorum", on=node)
@@ -142,3 +148,26 @@ class Clussvc:
     def version(self) -> str:
         """Return the version that ``cluster /version`` prints."""
         return f"clussvc {__version__}"
+
+
+class NewCluster(Clussvc):
+    """The profile ``auto`` before its first quiet period has passed."""
+
+    def __init__(self, lab: Lab) -> None:
+        super().__init__(lab, AUTO)
+        self.name += ", new cluster"
+
+    def await_lease(self) -> None:
+        """Leave the default quiet period, and with it the lease."""
+
+
+class PausedCluster(NewCluster):
+    """The profile ``auto`` after a pause of all machines has lengthened the lease."""
+
+    def begin(self) -> None:
+        """Form the cluster, bring the group online, and pause all machines."""
+        super().begin()
+        self.name += f", paused for {PAUSE_S} s"
+        with paused(self._lab, self._lab.nodes):
+            time.sleep(PAUSE_S)
+        eventually(lambda: self.lease_ms() > AUTO_START_MS, "the pause has lengthened the lease")

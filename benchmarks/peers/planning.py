@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
@@ -87,14 +88,14 @@ def cib(*, lost: int | None = None, placed: bool = False) -> str:
     )
 
 
-def simulate(content: str, directory: Path) -> tuple[list[float], int]:
+def simulate(content: str, directory: Path, repeats: int) -> tuple[list[float], int]:
     """Return the run times of crm_simulate in ms and the number of planned actions. Without ``--simulate`` it only
     plans.
     """
     file, graph = directory / "cib.xml", directory / "graph"
     file.write_text(content)
     taken_ms = []
-    for _ in range(REPEATS):
+    for _ in range(repeats):
         start_s = time.perf_counter()
         subprocess.run(
             ["crm_simulate", "--xml-file", str(file), "--save-graph", str(graph), "--quiet"],
@@ -105,15 +106,40 @@ def simulate(content: str, directory: Path) -> tuple[list[float], int]:
     return taken_ms, graph.read_text().count("<rsc_op ")
 
 
-def time_planner(config: Config) -> tuple[list[float], int]:
+def time_planner(config: Config, repeats: int) -> tuple[list[float], int]:
     """Return the run times of our planner in milliseconds, and the number of decisions."""
     taken_ms = []
     decisions = 0
-    for _ in range(REPEATS):
+    for _ in range(repeats):
         start_s = time.perf_counter()
         decisions = len(plan(config, now_ms=NOW_MS).updates)
         taken_ms.append((time.perf_counter() - start_s) * 1000)
     return taken_ms, decisions
+
+
+def _row(contender: str, situation: str, taken_ms: list[float], planned: int) -> dict[str, Any]:
+    return {
+        "contender": contender,
+        "situation": situation,
+        "n": len(taken_ms),
+        "median_ms": round(statistics.median(taken_ms), 1),
+        "max_ms": round(max(taken_ms), 1),
+        "planned": planned,
+    }
+
+
+def measure(repeats: int) -> Iterator[dict[str, Any]]:
+    """Yield the times of each planner in each situation. crm_simulate is left out if it is not installed."""
+    placed = cluster(placed=True)
+    for situation, config, content in (
+        ("first placement", cluster(placed=False), cib()),
+        ("at rest", placed, cib(placed=True)),
+        ("one node lost", without_node(placed), cib(placed=True, lost=NODES)),
+    ):
+        yield _row("clussvc", situation, *time_planner(config, repeats))
+        if shutil.which("crm_simulate"):
+            with tempfile.TemporaryDirectory() as directory:
+                yield _row("crm_simulate", situation, *simulate(content, Path(directory), repeats))
 
 
 def main() -> int:
@@ -121,37 +147,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="planning", description="Compare planning time with crm_simulate.")
     parser.add_argument("--output", type=Path)
     arguments = parser.parse_args()
-    placed = cluster(placed=True)
-    found: list[dict[str, Any]] = []
-
-    def note(contender: str, situation: str, taken: tuple[list[float], int]) -> None:
-        taken_ms, planned = taken
-        one = {
-            "contender": contender,
-            "situation": situation,
-            "median_ms": round(statistics.median(taken_ms), 1),
-            "max_ms": round(max(taken_ms), 1),
-            "planned": planned,
-        }
-        found.append(one)
-        print(f"{contender:<14} {situation:<16} {one['median_ms']:>9} ms   at most {one['max_ms']} ms", flush=True)
-
-    for situation, config in (
-        ("first placement", cluster(placed=False)),
-        ("at rest", placed),
-        ("one node lost", without_node(placed)),
-    ):
-        note("clussvc", situation, time_planner(config))
     if shutil.which("crm_simulate") is None:
         print("crm_simulate: skipped, since it is not installed (Debian: pacemaker-cli-utils)")
-    else:
-        with tempfile.TemporaryDirectory() as directory:
-            for situation, content in (
-                ("first placement", cib()),
-                ("at rest", cib(placed=True)),
-                ("one node lost", cib(placed=True, lost=NODES)),
-            ):
-                note("crm_simulate", situation, simulate(content, Path(directory)))
+    found = list(measure(REPEATS))
+    for row in found:
+        print(f"{row['contender']:<14} {row['situation']:<16} {row['median_ms']:>9} ms   at most {row['max_ms']} ms")
     path = arguments.output or RESULTS / f"planning-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "resources": RESOURCES, "nodes": NODES, "plans": found}) + "\n")

@@ -11,6 +11,7 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 PAGES = sorted([*ROOT.glob("*.md"), *DOCS.rglob("*.md")])
 
+GENERATED = re.compile(r"<!-- generated: [^\n]* -->\n.*?<!-- end -->", re.DOTALL)
 _FENCE = re.compile(r"^( *)```(\w*)[^\n]*\n(.*?)^\1```$", re.MULTILINE | re.DOTALL)
 _COMMENT = re.compile(r"<!--.*?-->", re.DOTALL)
 
@@ -26,9 +27,10 @@ def code_blocks(path: Path) -> Iterator[tuple[str, str]]:
         yield match[2], textwrap.dedent(match[3])
 
 
-def prose(path: Path) -> str:
-    """Return the text without fenced blocks and HTML comments."""
-    return _COMMENT.sub("", _FENCE.sub("", path.read_text()))
+def prose(path: Path, *, generated: bool = True) -> str:
+    """Return the text without fenced blocks and HTML comments, and optionally without the generated parts."""
+    text = path.read_text() if generated else GENERATED.sub("", path.read_text())
+    return _COMMENT.sub("", _FENCE.sub("", text))
 
 
 def code_spans(text: str) -> list[str]:

@@ -35,7 +35,8 @@ def test_tables_are_rectangular_and_cells_are_short(path: Path) -> None:
 
 @pytest.mark.parametrize("path", [path for path in PAGES if path != DOCS / "releases.md"], ids=page_id)
 def test_only_the_release_page_names_commits(path: Path) -> None:
-    assert [] == re.findall(r"(?<![\w=./:-])(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b", prose(path))
+    """The published figures name their commit, in a generated part."""
+    assert [] == re.findall(r"(?<![\w=./:-])(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b", prose(path, generated=False))
 
 
 @pytest.mark.parametrize("path", PAGES, ids=page_id)

@@ -6,15 +6,14 @@ import re
 import sys
 from pathlib import Path
 
-from tests.docs.pages import DOCS
+from tests.docs.pages import DOCS, GENERATED
 
-_GENERATED = re.compile(r"<!-- generated: [^\n]* -->\n.*?<!-- end -->", re.DOTALL)
 _COMMENT = re.compile(r"<!--.*?-->", re.DOTALL)
 
 
 def hand_written_words(path: Path) -> int:
     """Count the words of a page, including its code blocks, but not comments, table rules or generated parts."""
-    text = _COMMENT.sub("", _GENERATED.sub("", path.read_text()))
+    text = _COMMENT.sub("", GENERATED.sub("", path.read_text()))
     return sum(1 for word in text.split() if re.search(r"\w", word))
 
 

@@ -1,0 +1,114 @@
+"""``python -m benchmarks`` measures the published figures and writes them into README.md and docs/performance.md."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import math
+import os
+import signal
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from benchmarks.published import results, tables
+from benchmarks.published.plan import PLAN
+from benchmarks.published.runner import RevisionChanged, Run, Stage, expected_s, missing_programs
+from benchmarks.support.machine import ROOT
+
+RESULTS: Final = Path("benchmarks/results")
+EPILOG: Final = """Each part is saved under its commit when it ends. Run the command again to continue after an
+interruption or a failed part. The exit code is 1 if a part failed or ran out of time."""
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__.replace("`", ""), epilog=EPILOG)
+    parser.add_argument("parts", nargs="*", metavar="PART", help="measure only these parts, even if they are saved")
+    parser.add_argument("--minutes", type=float, default=math.inf, help="leave out what does not fit into this time")
+    parser.add_argument("--allow-dirty", action="store_true", help="measure a tree with uncommitted changes")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--plan", action="store_true", help="only print the parts that remain, and their times")
+    mode.add_argument("--quick", action="store_true", help="try one round of each part, and do not write the pages")
+    mode.add_argument("--render", type=Path, metavar="DIRECTORY", help="only write the pages, from these saved results")
+    return parser
+
+
+def remaining(plan: Sequence[Stage], directory: Path, names: Sequence[str]) -> list[Stage]:
+    """Return the stages with only the named parts, or without names those that have no complete result."""
+    complete = {name for name, result in results.load(directory).items() if not result.problem}
+    stages = [
+        [part for part in stage if (part.name in names if names else part.name not in complete)] for stage in plan
+    ]
+    return [stage for stage in stages if stage]
+
+
+def _print_plan(stages: Sequence[Stage]) -> None:
+    print(f"{'Start':>6}  {'Part':<24}{'Rounds':>6}{'Expected':>10}{'Limit':>8}")
+    start_s = 0
+    for stage in stages:
+        for part in stage:
+            start = f"{start_s // 60}:{start_s % 60:02}" if part is stage[0] else "with"
+            note = f"  needs {', '.join(missing)}" if (missing := missing_programs(part)) else ""
+            print(f"{start:>6}  {part.name:<24}{part.rounds:>6}{part.expected_s:>8.0f} s{part.limit_s:>6.0f} s{note}")
+        start_s += round(expected_s([part for part in stage if not missing_programs(part)]))
+    print(f"About {math.ceil(start_s / 60)} minutes in all. The load average is {os.getloadavg()[0]:.1f}.", flush=True)
+
+
+def _write_pages(root: Path, directory: Path) -> None:
+    saved = results.load(directory)
+    if not any(result.rows for result in saved.values()):
+        sys.exit(f"{directory} has no results, so the pages were not changed.")
+    pages = {root / page: tables.fill((root / page).read_text(), saved) for page in results.PAGES}
+    for path, text in pages.items():
+        path.write_text(text)
+    print(f"Wrote {' and '.join(results.PAGES)} from {directory}.")
+
+
+def _measure(run: Run, stages: Sequence[Stage]) -> list[str]:
+    """Run the stages, and return the parts that were started and did not finish."""
+    try:
+        run.measure(stages)
+    except RevisionChanged as error:
+        sys.exit(f"{error} Restore the tree and run the command again.")
+    except KeyboardInterrupt:
+        sys.exit(f"Interrupted. Run the command again to continue, or with --render {run.directory}.")
+    saved = results.load(run.directory)
+    names = [part.name for stage in stages for part in stage]
+    return [name for name in names if saved[name].problem and saved[name].revision]
+
+
+def main(words: Sequence[str], root: Path = ROOT, plan: Sequence[Stage] = PLAN) -> int:
+    """Run the command on a checkout."""
+    parser = _parser()
+    arguments = parser.parse_args(words)
+    if arguments.render:
+        _write_pages(root, arguments.render)
+        return 0
+    if unknown := set(arguments.parts) - {part.name for stage in plan for part in stage}:
+        parser.error(f"there is no part {', '.join(sorted(unknown))}; --plan lists them")
+    revision = results.revision_of(root)
+    directory = root / RESULTS / f"{revision}{'-quick' if arguments.quick else ''}"
+    stages = remaining(plan, directory, arguments.parts)
+    if arguments.quick:
+        stages = [[dataclasses.replace(part, rounds=1) for part in stage] for stage in stages]
+    if revision.changes and not (arguments.allow_dirty or arguments.plan):
+        parser.error("the working tree has uncommitted changes; commit them, or use --allow-dirty")
+    _print_plan(stages)
+    if arguments.plan:
+        return 0
+    deadline_s = time.monotonic() + 60 * arguments.minutes
+    failed = _measure(Run(root=root, revision=revision, directory=directory, deadline_s=deadline_s), stages)
+    if arguments.quick:
+        print(*(tables.render(name, results.load(directory)) for name in tables.RENDERERS), sep="\n\n")
+    else:
+        _write_pages(root, directory)
+    if failed:
+        print(f"These parts did not finish: {', '.join(failed)}. Run the command again to repeat them.")
+    return int(bool(failed))
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,1 @@
+"""The figures of README.md and docs/performance.md: their plan, their measurement and their tables."""

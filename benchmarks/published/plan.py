@@ -1,0 +1,91 @@
+"""The parts of a run, the most important first.
+
+A stage with several parts has only outages that consist of timeouts, or costs that are measured in processor time.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from benchmarks.faults.catalogue import PARTIAL
+from benchmarks.published import measurements
+from benchmarks.published.runner import Part, Stage
+
+ROUNDS: Final = 5
+WEB_FAULTS: Final = tuple(PARTIAL)
+DATABASE_FAULTS: Final = ("isolated", "pair-cut", "no-tcp", "loss")
+"""A trial of Patroni takes a minute, so the databases get the faults that are hardest for either product."""
+
+PACEMAKER: Final = ("pacemakerd", "corosync")
+QDEVICE: Final = (*PACEMAKER, "corosync-qdevice", "corosync-qnetd")
+KEEPALIVED: Final = ("keepalived",)
+POSTGRESQL: Final = ("psql",)
+PATRONI: Final = ("patroni", "etcd", "psql")
+MARIADB: Final = ("mariadbd", "mariadb-backup")
+MACHINES: Final = ("systemd-nspawn", "dpkg-scanpackages", "psql")
+
+
+def _web(name: str, expected_s: int, contender: str, faults: str, programs=(), rounds: int = ROUNDS) -> Part:
+    arguments = {"contender": contender, "faults": faults.split()}
+    return Part(name, expected_s, measurements.web, rounds, arguments, programs)
+
+
+def _postgresql(name: str, expected_s: int, contender: str, faults: str, programs: tuple[str, ...]) -> Part:
+    arguments = {"contender": contender, "faults": faults.split()}
+    return Part(name, expected_s, measurements.postgresql, ROUNDS, arguments, programs)
+
+
+def _mariadb(name: str, expected_s: int, contender: str, faults: str, programs=(), rounds: int = ROUNDS) -> Part:
+    arguments = {"contender": contender, "faults": faults.split()}
+    return Part(name, expected_s, measurements.mariadb, rounds, arguments, (*MARIADB, *programs))
+
+
+def _partial(name: str, expected_s: int, contender: str, faults, programs=(), *, coordinates: bool = False) -> Part:
+    arguments = {"contender": contender, "faults": faults, "coordinates": coordinates}
+    return Part(name, expected_s, measurements.partial_faults, len(faults), arguments, ("nft", "cc", *programs))
+
+
+PLAN: Final[tuple[Stage, ...]] = (
+    [_web("web", 85, "clussvc-auto", "crash move")],
+    [_web("web-new", 35, "clussvc-new", "crash")],
+    [_web("witness", 50, "clussvc-witness", "crash")],
+    [_postgresql("postgresql", 110, "auto", "crash move", POSTGRESQL)],
+    [Part("updates", 35, measurements.updates, ROUNDS)],
+    [
+        _partial("partial-pacemaker", 330, "pacemaker", WEB_FAULTS, PACEMAKER),
+        _postgresql("patroni-crash", 260, "patroni", "crash", PATRONI),
+        _partial("partial-patroni", 240, "patroni", DATABASE_FAULTS, PATRONI),
+        _partial("partial-keepalived", 190, "keepalived", WEB_FAULTS, KEEPALIVED),
+        _mariadb("mariadb-pacemaker", 220, "pacemaker", "crash", PACEMAKER, rounds=3),
+        _web("pacemaker-qdevice", 160, "pacemaker-qdevice", "crash", QDEVICE),
+        _web("pacemaker-crash", 140, "pacemaker-default", "crash", PACEMAKER),
+        _web("keepalived-crash", 45, "keepalived-1", "crash", KEEPALIVED),
+    ],
+    [
+        _partial("partial", 200, "clussvc", WEB_FAULTS),
+        _partial("partial-coordinator", 200, "clussvc", WEB_FAULTS, coordinates=True),
+    ],
+    [_web("pacemaker-move", 55, "pacemaker-default", "move", PACEMAKER)],
+    [_web("keepalived-move", 30, "keepalived-1", "move", KEEPALIVED)],
+    [_postgresql("patroni-move", 90, "patroni", "move", PATRONI)],
+    [Part("deployment", 190, measurements.deployments, 3, {"scenarios": ["good"]}, MACHINES)],
+    [_mariadb("mariadb", 120, "clussvc", "crash move")],
+    [_partial("partial-postgresql", 90, "clussvc-postgresql", DATABASE_FAULTS, POSTGRESQL)],
+    [_web("web-paused", 55, "clussvc-paused", "crash", rounds=3)],
+    [_web("web-fast", 30, "clussvc-fast", "crash")],
+    [_web("address-fast", 30, "clussvc-fast-address", "crash")],
+    [_web("keepalived-tuned", 25, "keepalived-0.1", "crash", KEEPALIVED)],
+    [
+        _postgresql("patroni-tuned", 110, "patroni-tuned", "crash", PATRONI),
+        Part("stalls-pacemaker", 110, measurements.stalls, 4, {"subject": "pacemaker"}, PACEMAKER),
+        Part("idle", 65, measurements.idle_node, ROUNDS),
+    ],
+    [_web("pacemaker-tuned", 70, "pacemaker-tuned", "crash", PACEMAKER)],
+    [Part("stalls", 70, measurements.stalls, 4, {"subject": "clussvc"})],
+    [Part("lost-host", 40, measurements.lost_host, 3)],
+    [Part("packet-filter", 10, measurements.receive_path, 15)],
+    [Part("planner", 20, measurements.planner, 3)],
+    [Part("many-resources", 25, measurements.many_resources, 1)],
+    [_web("quorum-disk", 35, "clussvc-disk", "crash", ("tgtd",), rounds=3)],
+    [Part("patching", 180, measurements.deployments, 1, {"scenarios": ["exits", "patch"]}, MACHINES)],
+)

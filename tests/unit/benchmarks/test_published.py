@@ -1,0 +1,134 @@
+"""The command that measures the published figures, ``python -m benchmarks``."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from benchmarks.__main__ import RESULTS, main
+from benchmarks.published import results, runner, tables
+from benchmarks.published.plan import PLAN
+from benchmarks.published.results import Result
+from benchmarks.published.runner import Part
+from clussvc.linux.process.procfs import environment_of
+from tests.docs.pages import ROOT
+from tests.unit.benchmarks import fake_parts
+
+PAGE = "before\n<!-- generated: {} -->\nold figures\n<!-- end -->\nafter\n"
+MACHINE = {"processor": "Z80", "cores": 2, "memory_gib": 1, "kernel": "6", "python": "3", "date": "2000-01-01"}
+
+
+def commit(root):
+    identity = ("-c", "user.name=test", "-c", "user.email=test@example.com")
+    subprocess.run(["git", "add", "."], cwd=root, check=True)
+    subprocess.run(["git", *identity, "commit", "-q", "--allow-empty", "-m", "next"], cwd=root, check=True)
+
+
+@pytest.fixture
+def root(tmp_path):
+    root = tmp_path / "checkout"
+    (root / "docs").mkdir(parents=True)
+    (root / "README.md").write_text(PAGE.format("summary"))
+    (root / "docs/performance.md").write_text(PAGE.format("conditions"))
+    (root / ".gitignore").write_text(f"{RESULTS}\n")
+    subprocess.run(["git", "init", "-q"], cwd=root, check=True)
+    commit(root)
+    return root
+
+
+def saved(root):
+    return results.load(root / RESULTS / str(results.revision_of(root)))
+
+
+def measured(*rows):
+    return Result(rows=list(rows), revision="abcdef12", machine=MACHINE)
+
+
+def test_a_run_continues_on_its_commit_and_starts_anew_on_another(root, tmp_path):
+    calls = tmp_path / "calls"
+    web = Part("web", 1, fake_parts.crashes, 5, {"calls": str(calls)})
+    plan = [[web], [Part("pacemaker-crash", 1, fake_parts.crashes, 5, programs=("no-such-program",))]]
+
+    assert 0 == main([], root, plan)
+    assert "| Web service: node crash | 0.50 s | not measured |" in (root / "README.md").read_text()
+    assert "(needs no-such-program)" in " ".join((root / "docs/performance.md").read_text().split())
+    assert 0 == main([], root, plan)
+    assert "x" == calls.read_text()
+
+    first = results.revision_of(root).commit
+    commit(root)
+    assert 0 == main([], root, plan)
+    assert "xx" == calls.read_text()
+    assert first not in (root / "README.md").read_text()
+
+    assert 0 == main(["--render", str(root / RESULTS / first)], root, plan)
+    assert first in (root / "README.md").read_text()
+
+
+def test_a_failed_part_leaves_nothing_behind_and_is_repeated(root, tmp_path):
+    assert 1 == main([], root, [[Part("web", 1, fake_parts.fails_and_litters, 5)]])
+
+    (row,) = saved(root)["web"].rows
+    assert not any(environment_of(row["pid"]))
+    assert not Path(row["directory"]).exists()
+    assert "7.00 s (n = 1)" in (root / "README.md").read_text()
+    assert "`web` (failed)" in " ".join((root / "docs/performance.md").read_text().split())
+
+    assert 0 == main([], root, [[Part("web", 1, fake_parts.crashes, 5, {"calls": str(tmp_path / "calls")})]])
+    assert 5 == len(saved(root)["web"].rows)
+
+
+def test_a_part_has_a_time_limit_and_so_has_the_run(root, monkeypatch):
+    monkeypatch.setattr(runner, "LIMIT_MARGIN_S", 0)
+    plan = [[Part("web", 0.1, fake_parts.hangs, 5)], [Part("witness", 61, fake_parts.hangs, 5)]]
+
+    assert 1 == main(["--quick", "--minutes", "1"], root, plan)
+
+    (directory,) = (root / RESULTS).iterdir()
+    problems = {name: result.problem for name, result in results.load(directory).items()}
+    assert {"web": "ran out of time", "witness": "did not fit into the time"} == problems
+    assert "old figures" in (root / "README.md").read_text()
+
+
+def test_a_tree_that_changes_is_not_measured(root, capsys):
+    plan = [[Part("web", 1, fake_parts.edits, 5, {"path": str(root / "new.py")})]]
+
+    with pytest.raises(SystemExit, match="web was discarded"):
+        main([], root, plan)
+    assert [] == list((root / RESULTS).rglob("*.json"))
+
+    with pytest.raises(SystemExit):
+        main([], root, plan)
+    assert "uncommitted changes" in capsys.readouterr().err
+
+    assert 0 == main(["--allow-dirty"], root, plan)
+    assert "with uncommitted changes" in " ".join((root / "README.md").read_text().split())
+
+
+def test_a_fault_that_never_ended_has_no_time_and_no_flaw_is_hidden():
+    trial = {"fault": "isolated", "outage_s": 2, "served": True, "twice": False}
+    parts = {
+        "partial": measured(trial),
+        "partial-coordinator": measured(trial | {"outage_s": 1, "twice": True}),
+        "partial-keepalived": measured(trial, trial | {"fault": "loss", "served": False}),
+    }
+
+    cells = "| 2.00 s, two servers (only 1 faults) | not measured | not restored (only 2 faults) |"
+    assert cells in tables.summary(parts)
+
+
+def test_the_pages_have_exactly_the_parts_that_are_rendered():
+    names = [match[2] for page in results.PAGES for match in tables.GENERATED.finditer((ROOT / page).read_text())]
+
+    assert sorted(tables.RENDERERS) == sorted(names)
+
+
+@pytest.mark.parametrize("name", tables.RENDERERS)
+def test_every_table_can_do_without_its_parts(name):
+    assert tables.render(name, {"other": measured({})})
+
+
+def test_the_plan_has_unique_names():
+    names = [part.name for stage in PLAN for part in stage]
+
+    assert len(names) == len(set(names))
