@@ -140,7 +140,7 @@ class Farm:
         if not self.serving():
             can_start = {host.node for host in self.hosts if host.condition is not HostCondition.SUSPENDED}
             stopped = all(each.code == "nlb-host-stopped" and each.node in can_start for each in of_hosts)
-            step = f"Start the hosts: nlb start {name}" if of_hosts and stopped else _see_hosts(name)
+            step = f"Start the hosts: cluster nlb start {name}" if of_hosts and stopped else _see_hosts(name)
             return [_problem(self.resource, "nlb-serves-nobody", "", self.headline, step), *of_hosts]
         unserved = []
         for rule in self.rules:
@@ -151,7 +151,7 @@ class Farm:
 
 
 def _see_hosts(name: str) -> str:
-    return f"See the reason for each host: nlb health {name}"
+    return f"See the reason for each host: cluster nlb status {name}"
 
 
 def farms(config: Config) -> list[Farm]:
@@ -207,7 +207,7 @@ def _among_others(farm: Farm, host: FarmHost, mates: list[Farm], masters: str) -
             host = replace(host, serves=serves, serving=bool(serves), problems=host.problems + problems)
     if host_warnings.TEAM in warnings:
         reason = ", because another member of its team does not answer there."
-        return excluded("nlb-team-incomplete", reason, "See which one: nlb health")
+        return excluded("nlb-team-incomplete", reason, "See which one: cluster nlb status")
     return host
 
 
@@ -276,7 +276,7 @@ def _host_problems(
     name, target = shlex.quote(base.name), shlex.quote(f"{base.name}:{node}")
     group = shlex.quote(config.groups[base.group].name)
     warnings = here.warnings if here is not None else {}
-    start = f"Start it: nlb start {target}"
+    start = f"Start it: cluster nlb start {name} {shlex.quote(node)}"
     member = config.node_named(node)
     online = f"Bring it online: cluster group start {group}"
     if member is not None and member.paused:
@@ -315,7 +315,7 @@ def _host_problems(
         cause = f"The host {node} of {base.name} {what}."
         yield _problem(base, code, node, cause, step)
     elif cause := warnings.get(host_warnings.CONVERGENCE, ""):
-        step = f"Compare the hosts: nlb diagnose {name}"
+        step = f"Compare the hosts: cluster nlb diagnose {name}"
         yield _problem(base, "nlb-not-converged", node, cause, step)
     elif cause := warnings.get(host_warnings.RELAYED, ""):
         step = "Check the switches and filters between these nodes. They must pass EtherType 0x886F."

@@ -55,6 +55,7 @@ SECTIONS: Final = {
         "fence": Subject("nodes.fence", "Create and test fence devices (STONITH)."),
         "network": Subject("nodes.network", "Show and configure the networks between the nodes."),
         "interface": Subject("nodes.network", "Show and configure the network interfaces of the nodes."),
+        "nlb": Subject("services.nlb", "Balance the clients of one address over several nodes."),
         "notification": Subject(
             "administration.notification", "Configure and test alerts by mail, web hook or program."
         ),

@@ -53,10 +53,10 @@ _SUCCESS_TEXTS: Final = {
     ("drain", ALREADY): "is already draining these port rules",
 }
 _FAILURE_TEXTS: Final = {
-    BAD_PARAMS: "has invalid parameters; 'nlb diagnose' lists them",
+    BAD_PARAMS: "has invalid parameters; '{program} diagnose' lists them",
     NOT_FOUND: "has no port rule with that port",
-    STOPPED: "is stopped; start it first ('nlb start')",
-    DRAINING: "is draining to stop; start it first ('nlb start')",
+    STOPPED: "is stopped; start it first ('{program} start')",
+    DRAINING: "is draining to stop; start it first ('{program} start')",
     SUSPENDED: "is suspended and accepts only 'nlb resume' and 'nlb query'",
 }
 
@@ -108,22 +108,24 @@ def _control(invocation: NlbInvocation, session: Session) -> Screen:
         for cluster in clusters
     ]
     if waits:
-        results = [(cluster, _drained(session, cluster["name"], answers, deadline_s)) for cluster, answers in results]
+        results = [(cluster, drained(session, cluster["name"], answers, deadline_s)) for cluster, answers in results]
     return describe_control(command, results)
 
 
-def describe_control(command: str, results: Iterable[tuple[Mapping[str, Any], list[dict[str, Any]]]]) -> Screen:
-    """Show the result of a control command for each cluster and host."""
+def describe_control(
+    command: str, results: Iterable[tuple[Mapping[str, Any], list[dict[str, Any]]]], program: str = "nlb"
+) -> Screen:
+    """Show the result of a control command for each cluster and host. Suggested commands begin with ``program``."""
     blocks, data, worst = [], [], 0
     for cluster, answers in results:
-        lines = [_done_line(command, one) for one in answers]
+        lines = [_done_line(command, one, program) for one in answers]
         blocks.append(_block(cluster, lines))
         data.append({"cluster": cluster["cluster_ip"], "hosts": answers})
         worst = worst or next((one["status"] for one in answers if one["status"] not in (OK, ALREADY, DRAIN_STOP)), 0)
     return Screen(text="\n\n".join(blocks), data=data, status=worst)
 
 
-def _drained(
+def drained(
     session: Session, name: str, answers: list[dict[str, Any]], deadline_s: float | None
 ) -> list[dict[str, Any]]:
     """Wait for a drainstop, and return the final result for each host. A host that was stopped is a success."""
@@ -162,15 +164,15 @@ def _retried(attempt: Callable[[], R]) -> R:
     return attempt()
 
 
-def _done_line(command: str, answer: Mapping[str, Any]) -> str:
+def _done_line(command: str, answer: Mapping[str, Any], program: str) -> str:
     status = answer["status"]
     if status == STATUS_PENDING:
         left = "" if answer["connections"] is None else f", with {answer['connections']} open connection(s)"
-        parts = f"is still draining{left}; 'nlb stop' ends that at once"
+        parts = f"is still draining{left}; '{program} stop' ends that at once"
     elif answer.get("stopped"):
         parts = "has no open connections and is stopped"
     else:
-        parts = _SUCCESS_TEXTS.get((command, status)) or _FAILURE_TEXTS[status]
+        parts = _SUCCESS_TEXTS.get((command, status)) or _FAILURE_TEXTS[status].format(program=program)
     return f"Host {answer['id']} ({answer['node']}) {parts}."
 
 
@@ -406,7 +408,11 @@ def _history(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]
 
 def _explain(invocation: NlbInvocation, session: Session) -> Screen:
     cluster, protocol, client, server = invocation.args
-    flags = invocation.options.get("flags", "")
+    return explain_packet(session, cluster, protocol, client, server, invocation.options.get("flags", ""))
+
+
+def explain_packet(session: Session, cluster: str, protocol: str, client: str, server: str, flags: str) -> Screen:
+    """Show which host accepts a packet, and why."""
     answer = session.call(api.nlb.explain(cluster, protocol, client, server, flags))
     return Screen(text=_block(answer, answer["sentences"]), data=answer)
 
@@ -438,11 +444,21 @@ def _rule(invocation: NlbInvocation, session: Session) -> Screen:
     cluster, *rest = invocation.args
     if len(rest) == 1 or (rest and rest[0].casefold() not in ("add", "remove", "set")):
         raise CommandFailed(87, f'After {cluster!r} write: add "RULE", remove "RULE" or set "RULE".', "bad-argument")
-    if rest:
-        options = invocation.options
-        follows = (options.get("resource", ""), _as_probe(options.get("probe", "")))
-        rule = re.sub(r"(?<=probe=)https?://\S+", lambda url: _as_probe(url[0]), rest[1])
-        _retried(lambda: session.change(api.nlb.edit_rules(cluster, rest[0].casefold(), rule, *follows)))
+    if not rest:
+        return rules_screen(session, cluster)
+    resource, probe = invocation.options.get("resource", ""), invocation.options.get("probe", "")
+    return edit_rules(session, cluster, rest[0].casefold(), rest[1], resource, _as_probe(probe))
+
+
+def edit_rules(session: Session, cluster: str, action: str, rule: str, resource: str = "", probe: str = "") -> Screen:
+    """Add, set or remove a port rule, and show the rules."""
+    rule = re.sub(r"(?<=probe=)https?://\S+", lambda url: _as_probe(url[0]), rule)
+    _retried(lambda: session.change(api.nlb.edit_rules(cluster, action, rule, resource, probe)))
+    return rules_screen(session, cluster)
+
+
+def rules_screen(session: Session, cluster: str) -> Screen:
+    """Show the port rules with their resources and probes."""
     answer = session.call(api.nlb.clusters(cluster))[0]
     lines = [f"Cluster {answer['cluster_ip']}", *_rule_lines(answer["rules"])]
     bound = [f"{one['title']} is bound to resource '{one['resource']}'" for one in answer["rules"] if one["resource"]]
@@ -462,19 +478,23 @@ def _as_probe(text: str) -> str:
 
 
 def _weight(invocation: NlbInvocation, session: Session) -> Screen:
-    _retried(lambda: session.change(api.nlb.set_weight(*invocation.args)))
-    return _hosts_screen(session, invocation.args[0])
+    return change_hosts(session, invocation.args[0], api.nlb.set_weight(*invocation.args))
 
 
 def _add_host(invocation: NlbInvocation, session: Session) -> Screen:
     priority, dip = invocation.options.get("priority", ""), invocation.options.get("dip", "")
-    _retried(lambda: session.change(api.nlb.add_host(invocation.args[0], invocation.args[1], priority, dip)))
-    return _hosts_screen(session, invocation.args[0])
+    cluster, node = invocation.args
+    return change_hosts(session, cluster, api.nlb.add_host(cluster, node, priority, dip))
 
 
 def _remove_host(invocation: NlbInvocation, session: Session) -> Screen:
-    _retried(lambda: session.change(api.nlb.remove_host(*invocation.args)))
-    return _hosts_screen(session, invocation.args[0])
+    return change_hosts(session, invocation.args[0], api.nlb.remove_host(*invocation.args))
+
+
+def change_hosts(session: Session, cluster: str, change: Change) -> Screen:
+    """Make a change to the hosts' parameters, and show the hosts."""
+    _retried(lambda: session.change(change))
+    return _hosts_screen(session, cluster)
 
 
 def _hosts_screen(session: Session, cluster: str) -> Screen:
@@ -489,15 +509,10 @@ def _hosts_screen(session: Session, cluster: str) -> Screen:
 
 def _create(invocation: NlbInvocation, session: Session) -> Screen:
     name = invocation.args[0]
-    if ":" in name:
-        raise UsageError(f"The name {name!r} must not contain a colon, which separates cluster and host in commands.")
     options = invocation.options
     missing = [f"/{option}" for option in ("ip", "mask", "hosts") if not options.get(option)]
     if missing:
         raise UsageError(f"'nlb create' needs {', '.join(missing)}; 'nlb help' shows the syntax.")
-    hosts = [host.strip() for host in options["hosts"].split(",") if host.strip()]
-    group = options.get("group") or name
-    known = {str(one["name"]).casefold() for one in session.call(api.group.status())}
     parameters = {
         "ClusterIPAddress": options["ip"].strip("[]"),
         "ClusterNetworkMask": options["mask"],
@@ -505,11 +520,22 @@ def _create(invocation: NlbInvocation, session: Session) -> Screen:
         "ClusterName": options.get("fullname") or "",
         "Interface": options.get("interface") or "",
     }
+    rules = [rule for rule in invocation.repeated.get("rule", ()) if rule]
+    return create_farm(session, name, options.get("group") or name, options["hosts"], rules, parameters)
+
+
+def create_farm(
+    session: Session, name: str, group: str, host_list: str, rules: Sequence[str], parameters: Mapping[str, str]
+) -> Screen:
+    """Create a load-balancing resource, and its parallel group if that is new. Commas separate the hosts."""
+    if ":" in name:
+        raise UsageError(f"The name {name!r} must not contain a colon, which separates cluster and host in commands.")
+    hosts = [host.strip() for host in host_list.split(",") if host.strip()]
+    known = {str(one["name"]).casefold() for one in session.call(api.group.status())}
     private = [assigned(key, [value]) for key, value in parameters.items() if value]
     private.append(assigned("HostParameters", [f"{host} priority={at}" for at, host in enumerate(hosts, start=1)]))
-    rules = [rule for rule in invocation.repeated.get("rule", ()) if rule]
     if rules:
-        private.append(assigned("PortRules", rules))
+        private.append(assigned("PortRules", [*rules]))
     changes: list[Change] = []
     if group.casefold() not in known:
         changes.append(api.group.create(group))
@@ -524,10 +550,10 @@ def _create(invocation: NlbInvocation, session: Session) -> Screen:
     return _hosts_screen(session, name)
 
 
-def _diagnose(invocation: NlbInvocation, session: Session) -> Screen:
+def diagnose_farms(session: Session, named: str | None) -> Screen:
+    """Show the problems of the named farm, or of all."""
     blocks, data = [], []
     worst = 0
-    named = invocation.scope.cluster
     for cluster in session.call(api.nlb.clusters(named)):
         answer = session.call(api.nlb.diagnose(cluster["name"]))
         findings = answer["findings"]
@@ -597,7 +623,7 @@ _LOCAL_REPORTS: Final[Mapping[str, tuple[Callable[[str], Query[Any]], _Lines]]] 
 }
 _HANDLERS: Final[Mapping[str, Callable[[NlbInvocation, Session], Screen]]] = {
     "query": _query,
-    "health": health.show_health,
+    "health": lambda invocation, session: health.show_health(session, invocation.scope.cluster),
     "queryport": _query_port,
     "ip2mac": _ip2mac,
     "explain": _explain,
@@ -608,5 +634,5 @@ _HANDLERS: Final[Mapping[str, Callable[[NlbInvocation, Session], Screen]]] = {
     "rule": _rule,
     "weight": _weight,
     "hostlist": _host_list,
-    "diagnose": _diagnose,
+    "diagnose": lambda invocation, session: diagnose_farms(session, invocation.scope.cluster),
 }

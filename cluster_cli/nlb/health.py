@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
-from cluster_cli.nlb.syntax import NlbInvocation
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session
 
@@ -14,9 +13,9 @@ STATUS_BY_HEALTH: Final = {"ok": 0, "offline": 0, "degraded": 1, "failed": 2, "u
 """The exit codes, which are those of a monitoring plugin."""
 
 
-def show_health(invocation: NlbInvocation, session: Session) -> Screen:
+def show_health(session: Session, name: str | None) -> Screen:
     """Show the named farm, or all farms."""
-    farms = session.call(api.nlb.health(invocation.scope.cluster))
+    farms = session.call(api.nlb.health(name))
     text = "\n\n".join("\n".join(_farm_lines(farm)) for farm in farms) or "There is no load-balanced cluster."
     return Screen(text=text, data=farms, status=max((STATUS_BY_HEALTH[each["health"]] for each in farms), default=0))
 

@@ -40,10 +40,15 @@ def delete(invocation: NlbInvocation, session: Session) -> Screen:
     """Take a farm offline, and delete it. Its group is deleted too if that leaves it empty."""
     whole_group = "all" in invocation.options
     plan = session.call(api.nlb.deletion(invocation.args[0], whole_group))
-    name, group = plan["name"], plan["group"]
     if "yes" not in invocation.options:
         _confirm(session, plan)
-    commands.operation.complete(session, api.nlb.stop_and_delete(name, whole_group))
+    commands.operation.complete(session, api.nlb.stop_and_delete(plan["name"], whole_group))
+    return deleted(plan)
+
+
+def deleted(plan: Mapping[str, Any]) -> Screen:
+    """Show what a deletion has removed and kept."""
+    group = plan["group"]
     lines = [f"Cluster {plan['cluster_ip']} was deleted, with these resources: {', '.join(plan['resources'])}."]
     if plan["deletes_group"]:
         lines.append(f"The group {group} was deleted.")
@@ -52,12 +57,22 @@ def delete(invocation: NlbInvocation, session: Session) -> Screen:
     return Screen(text="\n".join(lines), data=plan)
 
 
-def _confirm(session: Session, plan: Mapping[str, Any]) -> None:
-    running = [each for each in plan["resources"] if each != plan["name"] and not _stopped(session, [each])]
+def deletion_risks(session: Session, plan: Mapping[str, Any]) -> list[str]:
+    """Return what a deletion would interrupt."""
+    running = _running_resources(session, plan)
     risks = [f"{plan['name']} is serving clients on {', '.join(plan['serving'])}."] if plan["serving"] else []
     risks += [f"These resources are running: {', '.join(running)}."] if running else []
     if not risks and _connections(session, plan["name"]):
         risks = [f"{plan['name']} still has open connections."]
+    return risks
+
+
+def _running_resources(session: Session, plan: Mapping[str, Any]) -> list[str]:
+    return [each for each in plan["resources"] if each != plan["name"] and not _stopped(session, [each])]
+
+
+def _confirm(session: Session, plan: Mapping[str, Any]) -> None:
+    risks = deletion_risks(session, plan)
     if not risks:
         return
     if not session.json and impact.at_terminal():
@@ -65,6 +80,7 @@ def _confirm(session: Session, plan: Mapping[str, Any]) -> None:
             return
         raise CommandFailed(STATUS_CANCELLED, "Nothing was deleted.", "not-confirmed")
     drain = shlex.join(["nlb", "drainstop", plan["name"], "/wait"])
+    running = _running_resources(session, plan)
     remedy = f"Run '{drain}' first, or add /yes." if not running else "Add /yes to stop and delete them."
     raise CommandFailed(STATUS_CANCELLED, f"{' '.join(risks)} Nothing was deleted. {remedy}", "not-confirmed")
 

@@ -144,7 +144,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: No host of the load-balanced cluster {{ $labels.farm }} of {{ $labels.cluster }} accepts clients
-          description: "'nlb health {{ $labels.farm }}' shows the reason for each host."
+          description: "'cluster nlb status {{ $labels.farm }}' shows the reason for each host."
 
       - alert: ClussvcFarmRuleServesNobody
         expr: |
@@ -161,7 +161,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The load-balanced cluster {{ $labels.farm }} of {{ $labels.cluster }} has stopped hosts or failing probes
-          description: "'nlb health {{ $labels.farm }}' shows which."
+          description: "'cluster nlb status {{ $labels.farm }}' shows which."
 
       - alert: ClussvcFailsOverOften
         expr: max by (cluster, group) (increase(clussvc_group_failovers_total[1h])) > 2

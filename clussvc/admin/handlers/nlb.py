@@ -403,7 +403,7 @@ class NlbHandler(Handler):
             raise BadArgument("{command!r} is not a control command.", command=command)
         hosts = [self._find_host(instance, host, name)] if host else instance.hosts
         if not hosts:
-            raise Refused(_not_found(f"{instance.address} has no hosts; 'nlb addhost' adds one."))
+            raise Refused(_not_found(f"{instance.address} has no hosts; 'cluster nlb add-host' adds one."))
         result = []
         for one in hosts:
             before = instance.desired_state_of(one.node)

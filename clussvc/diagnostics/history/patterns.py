@@ -47,7 +47,7 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     "quorum.disk-rewritten": (1, "found the quorum disk replaced", "Exclude it from restores and file copies."),
     "log.overruled": (1, "had to discard acknowledged changes", "Check the configuration, and repeat what is missing."),
     "timing.reverting": (1, "lost its lease after a change of the timing profile", "See 'cluster validate-timing'."),
-    FARM_HEALTH: (1, "accepted no clients", "'nlb health' shows the state of each host."),
+    FARM_HEALTH: (1, "accepted no clients", "'cluster nlb status' shows the state of each host."),
     "hook.failed": (1, "could not send event notifications", "Correct the cluster property named in the message."),
 }
 """By event name: the minimum number of occurrences, the symptom, and the remedy."""

@@ -69,7 +69,7 @@ def unknown_farm_row(config: Config, farm: Farm, node: str) -> FarmRow:
         "health": "unknown",
         "node": node,
         "cause": f"{node} has no quorum, or is still joining the cluster.",
-        "next_step": "Run 'nlb health' on another node.",
+        "next_step": "Run 'cluster nlb status' on another node.",
     }
     return {
         **row,

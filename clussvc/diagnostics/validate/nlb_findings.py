@@ -73,14 +73,14 @@ def _mismatches(config: Config, farm: Farm) -> Iterator[Problem]:
         node = config.node_named(host.node)
         if node is None:
             text = f"{host.node} is a host, but not a node of this cluster"
-            yield subject.warning("nlb-hosts-mismatch", text, "Remove it with 'nlb removehost'.")
+            yield subject.warning("nlb-hosts-mismatch", text, "Remove it with 'cluster nlb remove-host'.")
         elif possible is not None and node.id not in possible:
             text = f"{host.node} is a host, but not a possible owner of {name!r}"
             yield subject.warning("nlb-hosts-mismatch", text, "Add it with 'cluster resource add-owner'.")
     for node in config.nodes.values():
         if (possible is None or node.id in possible) and properties.host(node.name) is None:
             text = f"{node.name} is a possible owner of {name!r}, but is not in HostParameters"
-            yield subject.warning("nlb-hosts-mismatch", text, "Add it with 'nlb addhost'.")
+            yield subject.warning("nlb-hosts-mismatch", text, "Add it with 'cluster nlb add-host'.")
     for node_name in properties.admin_states:
         if properties.host(node_name) is None:
             text = f"HostStates names {node_name!r}, which is not a host, so the entry has no effect"

@@ -148,7 +148,7 @@ def _risks(cluster: Planner, changes: Sequence[Change]) -> list[str]:
 def _last_host_warnings(instances: Sequence[Row]) -> list[str]:
     return [
         f"No other host of {farm} can take over from {instance['node']}, so the restart may turn clients away. "
-        "To see why: nlb health"
+        "To see why: cluster nlb status"
         for instance in instances
         for farm in instance.get("last_host_of", ())
     ]

@@ -20,7 +20,7 @@ from cluster_cli.session import CommandFailed, Session
 NOT_FOUND: Final = 1168
 
 
-def _timing(data: Mapping[str, Any]) -> str:
+def describe_timing(data: Mapping[str, Any]) -> str:
     """Describe the timing profile, and the lease that ``auto`` has selected."""
     if data["timing_profile"] != "auto":
         return str(data["timing_profile"])
@@ -38,7 +38,7 @@ def status(session: Session) -> Screen:
             ("Answered by", f"{data['node']} ({data['phase']}; {quorum})"),
             ("Votes", f"{data['votes_held']} held, {data['votes_needed']} needed"),
             ("Coordinator", data["coordinator"] or "(none known)"),
-            ("Timing", _timing(data)),
+            ("Timing", describe_timing(data)),
             ("Objects", f"{data['nodes']} nodes, {data['groups']} groups, {data['resources']} resources"),
             # Nodes of earlier releases do not report this.
             *([("Certificates", "valid " + _until(data["certificate_ends"]))] if data.get("certificate_ends") else []),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
@@ -12,6 +13,7 @@ from clussvc.model.voting.witness_url import is_store_url
 from cluster_cli.commands import common, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import FILE, LOCATION, Amount, Choice, Word
+from cluster_cli.commands.nodes.cluster import describe_timing
 from cluster_cli.output import render, tables
 from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, UsageError, amount_of
@@ -26,8 +28,12 @@ KINDS: Final = {
 
 @query("quorum show")
 def show(session: Session) -> Screen:
-    """Show the kind of quorum and the votes."""
-    return changed(session)
+    """Show the kind of quorum, the votes and the timing."""
+    screen = changed(session)
+    if not session.linux or session.json:
+        return screen
+    timing = describe_timing(session.call(api.cluster.status()))
+    return replace(screen, text=f"{screen.text}\n\nTiming: {timing}")
 
 
 @change("quorum set")

@@ -210,7 +210,7 @@ tests:
           - exp_labels: {cluster: C, farm: DEAD, severity: page}
             exp_annotations:
               summary: No host of the load-balanced cluster DEAD of C accepts clients
-              description: "'nlb health DEAD' shows the reason for each host."
+              description: "'cluster nlb status DEAD' shows the reason for each host."
       - eval_time: 2m
         alertname: ClussvcFarmRuleServesNobody
         exp_alerts:
@@ -224,7 +224,7 @@ tests:
           - exp_labels: {cluster: C, farm: HALF, severity: ticket}
             exp_annotations:
               summary: The load-balanced cluster HALF of C has stopped hosts or failing probes
-              description: "'nlb health HALF' shows which."
+              description: "'cluster nlb status HALF' shows which."
 
   - name: a degraded group and a full disk raise tickets; a group in maintenance mode does not
     interval: 30s

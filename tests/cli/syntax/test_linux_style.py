@@ -154,6 +154,20 @@ group create MANY GroupType=parallel
 resource create WORKER --group MANY --type "Generic Application" CommandLine=/bin/app
 group start MANY
 group restart MANY
+nlb create FARM --address 10.0.0.200/24 --hosts NODE1,NODE2 --rule "All 80 TCP Multiple Single"
+nlb add-rule FARM "All 443 TCP Multiple None"
+nlb set-rule FARM "All 443 TCP Multiple None probe=tcp"
+nlb remove-rule FARM "All 443-443 TCP"
+nlb rules FARM
+nlb set-weight FARM NODE2 80 25
+nlb add-host FARM NODE3
+nlb remove-host FARM NODE3
+nlb drain FARM NODE2 --port 80
+nlb stop FARM NODE2
+nlb start FARM
+nlb status
+nlb diagnose FARM
+nlb delete FARM
 api enable
 api status
 token create ci --role operator
@@ -372,7 +386,7 @@ def test_a_database_command_refuses_a_group_of_another_kind(line, run, access):
 
 
 def test_no_command_is_left_untested():
-    lines = [*TOUR.splitlines(), *NEED_MORE, *OF_REPLICATED_SERVICES]
+    lines = [*TOUR.splitlines(), *NEED_MORE, *OF_REPLICATED_SERVICES, "nlb explain"]  # In the screen nlb-linux-style.
     tested = {program.split(shlex.split(line)).path for line in lines}
 
     assert [] == [path for path, _ in program.all_commands() if path not in tested]

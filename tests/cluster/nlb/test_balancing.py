@@ -164,7 +164,7 @@ def test_stopped_hosts_show_in_the_health_the_history_and_the_metrics(farm: Farm
     assert not farm.run("stop", f"{VIP}:NODE2", on=asked).stderr
     shown = farm.run("health", on=asked)
     assert shown.returncode == 1, shown
-    assert "serves on 2 of 3 hosts" in shown.stdout and "nlb start FARM:NODE2" in shown.stdout, shown
+    assert "serves on 2 of 3 hosts" in shown.stdout and "nlb start FARM NODE2" in shown.stdout, shown
     assert (1, 0) == (value("nlb_health", health="degraded"), value("nlb_host_serving", node="NODE2"))
     assert "FARM takes no clients on NODE2" in farm.cluster.command("/health", on=asked)
 

@@ -275,7 +275,7 @@ class NetworkLoadBalancing(ResourceType):
         if host is None:
             raise ClusterError(
                 "not-a-host",
-                f"{node} is not named in HostParameters; 'nlb addhost {self.resource.name} {node}' makes it a host",
+                f"{node} is not named in HostParameters; run 'cluster nlb add-host {self.resource.name} {node}'",
             )
         link = interface.find_link(instance.interface_on(node), instance.address, instance.cluster.mode)
         self._interface, self._configured_interface = link.name, instance.interface_on(node)

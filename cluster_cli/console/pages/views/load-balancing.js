@@ -9,7 +9,7 @@ import { nextStep } from "./groups/next-step.js";
 import { none } from "./groups/status.js";
 
 const PROBLEMS_OPEN = 2;
-const EXAMPLE = 'nlb create FARM /ip:192.0.2.10 /mask:24 /hosts:NODE1,NODE2 /rule:"All 80 TCP Multiple Single"';
+const EXAMPLE = "cluster nlb create FARM --address 192.0.2.10/24 --hosts NODE1,NODE2";
 
 const STATE_TONES = {
   default: "good",
