@@ -231,11 +231,7 @@ GUIDES = (
         substitutions=DISK_FILES
         | {"memory=4096": "memory=16", "/priv Options=": "/priv Accelerator=tcg ShutdownTimeout=1 Options="},
     ),
-    on_quickstart(
-        "how-to/load-balancing.md",
-        needs=("nginx",),
-        setup=MYAPP,
-    ),
+    on_quickstart("how-to/load-balancing.md", needs=("nginx",)),
     REPLICATION,
     Guide(
         page="operations/postgresql-restore.md",
@@ -243,7 +239,7 @@ GUIDES = (
         setup=run("NODE2", "sh $FILES/base-backup"),
         substitutions={"2026-03-01 12:00:00+00": "$(cat /srv/shared/target-time)"},
     ),
-    on_quickstart("how-to/timing-profiles.md", substitutions={"/seconds:600": "/seconds:2"}),
+    on_quickstart("how-to/timing-profiles.md", substitutions={"--for 10min": "--for 2s"}),
     on_quickstart(
         "how-to/fencing.md",
         needs=("/usr/sbin/fence_ipmilan", "/usr/sbin/fence_apc"),
@@ -253,16 +249,11 @@ GUIDES = (
             "ln -sf fence_ipmilan /usr/local/bin/fence_apc",
         ),
     ),
-    on_quickstart(
-        "how-to/quorum.md",
-        setup=run("NODE1", "mkdir /srv/shared/witness"),
-        # The lab's shared directory is on a local file system, which is refused as a witness without /force.
-        substitutions={"/mnt/witness": "/srv/shared/witness /force"},
-    ),
+    on_quickstart("how-to/quorum.md"),
     on_quickstart("operations/security.md", setup=run("NODE1", "useradd alice")),
     on_quickstart("operations/adding-and-removing-nodes.md", without="Uninstall"),
     on_quickstart("operations/disaster-recovery.md"),
-    on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network Public /rename:"Cluster Network 1"')),
+    on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network rename Public "Cluster Network 1"')),
     BACKUP,
     Guide(page="operations/adding-and-removing-nodes.md", section="Uninstall", after=BACKUP, destructive=True),
     Guide(**MARIADB, without=MARIADB_ADOPTION, setup=MARIADB_LAB),

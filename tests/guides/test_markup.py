@@ -10,7 +10,6 @@ from tests.guides.markup import Checks, MarkupError, parse, split_commands
 from tests.sites.guides import SITE_GUIDES
 
 NOT_GUIDES = {
-    "how-to/physical-networks.md",
     "how-to/ansible.md",
     "how-to/mirrored-disk.md",
     "how-to/multipath.md",

@@ -180,7 +180,7 @@ def test_examples_of_the_documentation_run(tmp_path: Path) -> None:
     access, socket = WithAgents(), str(tmp_path / "admin.sock")
     with AdminServer(access, socket):
         for line in lines:
-            if "/clearquarantine" in line:
+            if "clear-quarantine" in line:
                 access.quarantine("NODE2")
             # Ensure that no example can reach a real node on this machine.
             ours = {"CLUSSVC_SOCKET": socket, "CLUSSVC_CONFIG": str(tmp_path / "node.toml"), "CLUSSVC_CERTS": None}

@@ -16,6 +16,7 @@ GUIDES = (
             "witness retire payroll": f"witness retire payroll {DATA}",
             "witness list": f"witness list {DATA}",
             "systemctl enable --now clussvc-witness": f"setpriv --pdeathsig KILL clussvc witness {DATA} & witness=$!",
+            "/mnt/witness": "SCRATCH/share --force",  # A local file system is refused otherwise.
             "payroll.credential": "SCRATCH/payroll.credential",
         },
         cleanup=run("client", "kill $witness && wait $witness"),
