@@ -57,7 +57,7 @@ SERVICE_COMMANDS = commands("clussvc", inline=False)
 def test_examples_are_found() -> None:
     """The other tests would pass vacuously if the extraction broke."""
     assert len(CLUSTER_COMMANDS) > 300
-    assert len(NLB_COMMANDS) > 30
+    assert len(NLB_COMMANDS) > 10
     assert SERVICE_COMMANDS
 
 
