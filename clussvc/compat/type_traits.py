@@ -1,6 +1,7 @@
 """The traits of the built-in types below functional level 3, where the stored declarations have none.
 
-A test compares this table with the types' own declarations.
+A test compares this table with the types' own declarations. No type may gain ``QUICK_RELEASE`` here, because the lease
+that ``apply`` selects at level 2 depends on it.
 """
 
 from __future__ import annotations

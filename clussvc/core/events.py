@@ -198,6 +198,8 @@ class WitnessChecked:
     problem: str
     response_ms: int = 0
     """How long a successful check took."""
+    decision_ms: int = 0
+    """How long the latest trial decision of a witness daemon took; 0 for other witnesses."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

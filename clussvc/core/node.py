@@ -434,7 +434,7 @@ class NodeCore:
             case WitnessAnswered():
                 self._quorum.witness_answered(event)
             case WitnessChecked():
-                self._timing.measure_witness(event.response_ms)
+                self._timing.measure_witness(event.response_ms, event.decision_ms)
                 self._quorum.witness_checked(event.problem)
             case StopRequested():
                 if reason := self._stop.request():

@@ -15,10 +15,12 @@ from clussvc.global_update.updates import ReportLeaseNeed, ReportStall
 from clussvc.membership.adaptive.meter import DelayMeter
 from clussvc.membership.adaptive.policy import (
     HARMLESS_MS,
+    STEPS_MS,
     LeaseNeed,
     limited,
     need_for_quorum_disk,
     need_for_slow_disk,
+    need_for_trial_decision,
     need_for_witness,
     wanted_lease,
 )
@@ -118,20 +120,21 @@ class TimingMonitor:
             self._meter.delayed(max(late_ms, trip_ms), because, down_after_ms=limit_ms, now_ms=context.now_ms)
             self._review_ms = 0
 
-    def measure_witness(self, response_ms: int) -> None:
+    def measure_witness(self, response_ms: int, decision_ms: int) -> None:
         """Measure a check of the witness. The faster of two counts, since some checks also connect or write."""
         typical_ms, self._witness_ms = min(response_ms, self._witness_ms), response_ms
-        self._require(need_for_witness(typical_ms))
+        for need in (need_for_witness(typical_ms), need_for_trial_decision(decision_ms)):
+            self._require(need, beyond_ms=STEPS_MS[0])
 
     def measure_quorum_disk(self, renewal_ms: int) -> None:
         """Measure a renewal of the disk lease, unless that lease is fixed and so does not follow the profile."""
         config = self._context.config
         if config is not None and not config.quorum.hold_ms:
-            self._require(need_for_quorum_disk(renewal_ms))
+            # A cluster with a quorum disk never uses less than the starting lease anyway.
+            self._require(need_for_quorum_disk(renewal_ms), beyond_ms=AUTO_START_MS)
 
-    def _require(self, need: LeaseNeed) -> None:
-        # A cluster with a quorum device never uses less than the starting lease anyway.
-        if self._meter is not None and need.lease_ms > AUTO_START_MS:
+    def _require(self, need: LeaseNeed, *, beyond_ms: int) -> None:
+        if self._meter is not None and need.lease_ms > beyond_ms:
             self._meter.require(need, self._context.now_ms)
 
     # --- reporting ----------------------------------------------------------------------------------------------------

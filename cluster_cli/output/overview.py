@@ -73,6 +73,7 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
     if any(each["code"] == "quorum-expires" for each in health["problems"]):
         held = f"EXPIRING ({quorum['type']}; votes needed: {quorum['needed']})"
     window, due = health.get("next_patch_window"), health.get("due_patch_window")
+    lengthened = health.get("lengthened_lease") if quorum["held"] else ""
     running = [
         shortened(
             cell(f"Operation {one['number']}: {one['description']} ({one['progress'] or one['status']})"), columns
@@ -87,6 +88,7 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
         *([shortened(f"Next patch window: {window['start']}", columns)] if window else ()),
         paint(shortened(f"Quorum: {held}", columns), "" if quorum["held"] else "failed"),
         *(_wrapped(cell(f"At risk: {risk}"), columns) if risk else ()),
+        *(_wrapped(cell(f"Timing: {lengthened}"), columns) if lengthened else ()),
     ]
 
 

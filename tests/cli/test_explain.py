@@ -10,7 +10,13 @@ from dataclasses import replace
 import pytest
 
 from clussvc.diagnostics.history import recorded
-from clussvc.global_update.updates import OnlineGroup, ReportStates, ResourceFailure, SetResourceWarning
+from clussvc.global_update.updates import (
+    OnlineGroup,
+    ReportLeaseNeed,
+    ReportStates,
+    ResourceFailure,
+    SetResourceWarning,
+)
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.records import Selection
@@ -133,6 +139,16 @@ def health(cluster):
 
 def status(cluster):
     return "\n".join(overview.overview(health(cluster), lambda text, style: text, (80, 40)))
+
+
+def test_status_shows_that_a_pause_has_lengthened_the_lease(cluster):
+    cluster("/prop TimingProfile=auto MinimumLease=2000")
+    assert "Timing:" not in status(cluster)
+
+    cluster.access._must(ReportLeaseNeed(node=NodeId(2), lease_ms=6_000, because="stalled for 3000 ms"))
+
+    shown = " ".join(status(cluster).split())
+    assert "Timing: A crashed node is declared down only after 9.6 s, because NODE2 stalled for 3000 ms." in shown
 
 
 def test_changes_and_explain_say_who_started_moved_and_stopped_a_group(cluster):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.core.events import WitnessChecked
 from clussvc.global_update.updates import ReportStall, SetClusterProperties
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import PROFILES
@@ -181,6 +182,60 @@ def test_the_witness_breaks_a_tie_immediately_after_a_change_of_the_lease() -> N
         world.crash("n1")
 
         world.run_until(lambda: world.online_on(group) == "n2", limit_ms=10_000)
+
+
+def two_with_the_daemon(world: World) -> GroupId:
+    """Return a group on n1, once both nodes have confirmed the shortest lease."""
+    group = adaptive(world)
+    world.choose_witness()
+    await_floor(world)
+    world.run_for(1_000)
+    return group
+
+
+@pytest.mark.parametrize(("crashed", "survivor"), [("n1", "n2"), ("n2", "n1")], ids=["owner", "standby"])
+@pytest.mark.parametrize("phase_ms", [0, 13, 27])
+def test_the_witness_daemon_decides_within_the_shortest_lease(crashed: str, survivor: str, phase_ms: int) -> None:
+    with World(nodes=2, seed=1, log="raft", newest=True) as world:
+        group, node = two_with_the_daemon(world), world.node(survivor).id
+        world.witness.round_trip_ms = 15
+        world.run_for(phase_ms)
+        incarnation = world.config.nodes[node].incarnation
+
+        world.crash(crashed)
+
+        world.run_until(lambda: not world.config.nodes[world.node(crashed).id].up, limit_ms=420)
+        world.run_for(1_000)
+        assert (world.config.nodes[node].incarnation, world.online_on(group)) == (incarnation, survivor)
+
+
+@pytest.mark.parametrize(
+    ("response_ms", "decision_ms", "wanted_ms"), [(15, 30, 200), (16, 0, 350), (1, 31, 350), (1, 900, 500)]
+)
+def test_a_slow_witness_daemon_rules_out_the_shortest_lease(response_ms: int, decision_ms: int, wanted_ms: int) -> None:
+    with World(nodes=2, seed=1, log="raft", newest=True) as world:
+        two_with_the_daemon(world)
+        for _ in range(2):
+            world.post(world.node("n2"), WitnessChecked(problem="", response_ms=response_ms, decision_ms=decision_ms))
+            world.run_for(400)
+
+        assert lease_ms(world) == wanted_ms
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_a_hiccup_at_the_shortest_lease_with_the_daemon_moves_nothing_and_keeps_the_tie_breaker(node: str) -> None:
+    with World(nodes=2, seed=1, log="raft", newest=True) as world:
+        group = two_with_the_daemon(world)
+        before = incarnations(world)
+
+        world.suspend(node)
+        world.run_for(95)
+        world.resume(node)
+        world.run_for(7_000)
+
+        assert (incarnations(world), world.online_on(group)) == (before, "n1")
+        world.crash("n1")
+        world.run_until(lambda: world.online_on(group) == "n2", limit_ms=5_000)
 
 
 @pytest.mark.parametrize(("profile", "pause_ms"), [("vm", 4_000), ("cloud", 27_000)])

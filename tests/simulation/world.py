@@ -331,8 +331,12 @@ class World:
         self.run_until(lambda: self.config.voters == frozenset(self.nodes), limit_ms=limit_ms)
 
     def choose_witness(self, *, limit_ms: int = 20_000) -> None:
-        """Configure a witness. With an even number of voters, wait until it may decide."""
-        assert self.do(SetWitness(path="/witness", token="0" * 16)) is None
+        """Configure a witness. With an even number of voters, wait until it may decide.
+
+        Under ``auto`` it is the witness daemon, which allows the shortest leases.
+        """
+        path, credential = ("witness://arbiter", "secret") if self.config.timing.adaptive else ("/witness", "")
+        assert self.do(SetWitness(path=path, token="0" * 16, credential=credential)) is None
         if len(self.config.voters) % 2 == 0:
             self.run_until(lambda: self.config.witness_open, limit_ms=limit_ms, what="an open witness")
 

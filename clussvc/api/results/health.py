@@ -158,6 +158,7 @@ class ClusterReport(TypedDict):
     problems: list[ProblemRow]
     problem_count: int
     node_failure_risk: str
+    lengthened_lease: str
     operations: list[OperationRow]
     next_patch_window: PatchWindow | None
     due_patch_window: PatchWindow | None

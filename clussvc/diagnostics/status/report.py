@@ -21,6 +21,7 @@ from clussvc.diagnostics.status.node_cells import node_cells
 from clussvc.diagnostics.status.suspended import SUSPENDED, suspension_of
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary
+from clussvc.membership.adaptive.policy import describe_lengthened_lease
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.operations import running
@@ -82,6 +83,7 @@ def cluster_report(
         "problems": problem_rows(found.problems),
         "problem_count": len(found.problems),
         "node_failure_risk": risk,
+        "lengthened_lease": describe_lengthened_lease(config),
         "operations": [operation_row(operation) for operation in running(config.operations)],
         "next_patch_window": next_window(config, found.snapshot.now_ms),
         "due_patch_window": open_window(config, found.snapshot.now_ms),

@@ -12,7 +12,8 @@ from typing import Final
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.traits import Capability
-from clussvc.model.settings import AUTO_START_MS, auto_timing
+from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
+from clussvc.model.voting.witness_url import is_daemon_url
 from clussvc.resources.known_types import has_capability
 
 STEPS_MS: Final = (200, 350, 500, 700, 1_000, 1_400, 2_000, 2_800, 4_000, 6_000)
@@ -31,6 +32,10 @@ WITNESS_REQUESTS: Final = 4
 """The time for the witness's decision, in requests: two reads, and a write that counts twice."""
 TIE_HEARTBEATS: Final = 3.5
 """The heartbeat intervals of a lease that may have passed when the witness is queried."""
+TRIAL_MARGIN: Final = 2
+"""A decision of the witness daemon may take this many times as long as the latest trial."""
+DAEMON_LEVEL: Final = 3
+"""The functional level from which a cluster with the witness daemon may use the shortest leases."""
 
 SMALL_NODES_MAX: Final = 8
 SMALL_RESOURCES_MAX: Final = 100
@@ -61,9 +66,19 @@ def need_for_slow_disk(sync_ms: int) -> LeaseNeed:
 
 def need_for_witness(response_ms: int) -> LeaseNeed:
     """Return the lease within which a node notices a tie and has the witness decide it."""
-    decision_ms = WITNESS_REQUESTS * response_ms
+    lease_ms = _lease_for_tie(WITNESS_REQUESTS * response_ms)
+    return LeaseNeed(lease_ms=lease_ms, because=f"waited {response_ms} ms for the witness")
+
+
+def need_for_trial_decision(decision_ms: int) -> LeaseNeed:
+    """Return the need for a witness daemon that is slow to sync. Like a slow disk, it rules out only short leases."""
+    lease_ms = min(_lease_for_tie(TRIAL_MARGIN * decision_ms), AUTO_START_MS)
+    return LeaseNeed(lease_ms=lease_ms, because=f"waited {decision_ms} ms for a trial decision of the witness")
+
+
+def _lease_for_tie(decision_ms: int) -> int:
     enough = (ms for ms in STEPS_MS if ms - TIE_HEARTBEATS * auto_timing(ms).heartbeat_interval_ms >= decision_ms)
-    return LeaseNeed(lease_ms=next(enough, STEPS_MS[-1]), because=f"waited {response_ms} ms for the witness")
+    return next(enough, STEPS_MS[-1])
 
 
 def need_for_quorum_disk(renewal_ms: int) -> LeaseNeed:
@@ -91,13 +106,27 @@ def lease_floor(config: Config) -> LeaseNeed:
     return LeaseNeed(lease_ms=lease_ms, because=reason or f"no recent delay was longer than {HARMLESS_MS} ms")
 
 
+def describe_lengthened_lease(config: Config) -> str:
+    """Return how and why measured delays make a failover slower than with ``lan``, or an empty string."""
+    lease_ms = base_timing(config.timing.profile).lease_ms
+    if not config.timing.adaptive or lease_ms <= AUTO_START_MS or lease_ms <= lease_floor(config).lease_ms:
+        return ""
+    down_after_s = config.timing.down_after_ms() / 1000
+    return (
+        f"A crashed node is declared down only after {down_after_s:.1f} s, because {config.lease_because}. The lease"
+        f" of {config.timing.lease_ms} ms is shortened after {config.timing_quiet_period_s} s without such delays."
+    )
+
+
 def _reason_for_caution(config: Config) -> str:
     """Return why leases below that of the profile ``lan`` are dangerous or useless here, or an empty string."""
-    if config.quorum.on_disk or config.witness.configured:
+    # Only the daemon's decisions are timed regularly. A share or an object store may read much faster than it writes.
+    has_daemon = config.level >= DAEMON_LEVEL and is_daemon_url(config.witness.path)
+    if config.quorum.on_disk or (config.witness.configured and not has_daemon):
         return "the quorum depends on the response time of a disk or a witness"
     if config.fencing_required:
         return "every failover waits for a fence device"
-    if len(config.nodes) < 3:
+    if len(config.nodes) < (2 if has_daemon else 3):
         return "the cluster has fewer than three nodes"
     if len(config.nodes) > SMALL_NODES_MAX or len(config.resources) > SMALL_RESOURCES_MAX:
         return f"the cluster has more than {SMALL_NODES_MAX} nodes or {SMALL_RESOURCES_MAX} resources"

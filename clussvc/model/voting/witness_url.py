@@ -71,6 +71,11 @@ def is_store_url(path: str) -> bool:
     return "://" in path and not path.startswith("/")
 
 
+def is_daemon_url(path: str) -> bool:
+    """Return whether the path of a witness names a witness daemon."""
+    return path.lower().startswith(f"{StoreKind.DAEMON.value}://")
+
+
 def daemon_client_name(credential: str) -> str:
     """Return the cluster's name in a credential of the witness daemon, or an empty string for any other text."""
     found = DAEMON_CREDENTIAL.fullmatch(credential.strip())

@@ -10,7 +10,8 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -19,10 +20,10 @@ from clussvc.linux.threads import in_thread
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.voting.witness import Witness
-from clussvc.model.voting.witness_url import is_store_url
+from clussvc.model.voting.witness_url import is_daemon_url, is_store_url
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
 from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness
-from clussvc.quorum.devices.witness_access import open_witness
+from clussvc.quorum.devices.witness_access import measure_decision_ms, open_witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
 
@@ -34,6 +35,11 @@ CHECK_S = 5.0
 
 CLAIM_S = 1.0
 """How long after a request a share is not checked, because a claim may follow and would have to wait."""
+
+TRIAL_S = 120.0
+"""Interval between trial decisions of a witness daemon. Unlike a check, they include the syncs of its disk."""
+TRIAL_MARKERS = 100
+"""The markers of each node's trials. They are always the same, so a trial removes what an interrupted one has left."""
 
 PREPARE_S = 10.0
 """How long an administrator waits for an unresponsive share."""
@@ -81,6 +87,8 @@ class WitnessManager:
         self._opened: tuple[tuple[str, str, str], FileShareWitness | StoreWitness] | None = None
         """The access in use, with its path, token and credential."""
         self._is_checking = False
+        self._trial: tuple[str, float, int] = "", 0.0, 0
+        """The token of the witness of the latest trial decision, when the next one is due, and its duration."""
         self._cluster = cluster
         self._writer = writer
         self._notify = notify
@@ -181,6 +189,8 @@ class WitnessManager:
     def _start_store_check(self, witness: Witness) -> None:
         def check() -> None:
             checked = self._timed_check(witness)
+            if not checked.problem and is_daemon_url(witness.path):
+                checked = replace(checked, decision_ms=self._trial_decision_ms(witness))
             with self._wake:
                 self._is_checking = False
                 if self._witness is witness:
@@ -193,6 +203,15 @@ class WitnessManager:
             if not self._is_checking:
                 self._is_checking = True
                 threading.Thread(target=check, name="witness-check", daemon=True).start()
+
+    def _trial_decision_ms(self, witness: Witness) -> int:
+        """Return the duration of the latest trial decision, after making one if it is due."""
+        token, due_s, decision_ms = self._trial
+        if token != witness.token or time.monotonic() >= due_s:
+            with suppress(ClusterError):  # The checks report a witness that fails.
+                decision_ms = measure_decision_ms(self._open(witness), TRIAL_MARKERS * self._writer.node)
+                self._trial = witness.token, time.monotonic() + TRIAL_S, decision_ms
+        return decision_ms
 
     def _timed_check(self, witness: Witness) -> WitnessChecked:
         began_s = time.monotonic()

@@ -20,11 +20,13 @@ from clussvc.model.resources.resource_type import (
     for_level,
     without_traits,
 )
+from clussvc.model.resources.traits import Capability
 from clussvc.resources.known_types import find_type
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 BUILT_IN = {info.name: info for info in built_in_declarations()}
+QUICK_FROM_LEVEL_3 = {"Health Check", "Node Address", "PostgreSQL Copy", "PostgreSQL Leader", "PostgreSQL Reader"}
 STORE = TypeDeclaration(
     name="Store", description="", package="store", private=(PropertyInfo(name="Wait", kind="D", unit="s"),)
 )
@@ -37,6 +39,9 @@ def cluster_at(level):
 @pytest.mark.parametrize("name", _TRAITS)
 def test_the_table_for_old_levels_agrees_with_the_declaration(name):
     declared = BUILT_IN[name]
+    if name in QUICK_FROM_LEVEL_3:
+        assert declared.capabilities[-1] is Capability.QUICK_RELEASE
+        declared = replace(declared, capabilities=declared.capabilities[:-1])
     unlabelled = tuple(replace(known, label="") for known in declared.private)
 
     assert with_traits(without_traits(declared)) == replace(declared, private=unlabelled, api_version=0)

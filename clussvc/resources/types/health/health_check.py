@@ -103,7 +103,7 @@ class HealthCheck(ResourceType):
             _number("VerifyCertificate", 1, 0, 1, "For http: 0 accepts any certificate."),
         ),
         version=2,
-        capabilities=(Capability.CHECK,),
+        capabilities=(Capability.CHECK, Capability.QUICK_RELEASE),
         reloadable=True,
     )
     processes_only = True

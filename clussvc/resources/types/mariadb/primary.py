@@ -34,7 +34,6 @@ class MariaDBPrimary(Leadership):
         ),
         version=1,
         api_version=1,
-        capabilities=(),
     )
     processes_only = True
 

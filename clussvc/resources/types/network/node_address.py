@@ -20,7 +20,7 @@ class NodeAddress(ResourceType):
         name="Node Address",
         description="The owner's own address on the first client network, in place of a floating IP Address.",
         resource_class="Network",
-        capabilities=(Capability.OWNER_ADDRESS, Capability.INFRASTRUCTURE),
+        capabilities=(Capability.OWNER_ADDRESS, Capability.INFRASTRUCTURE, Capability.QUICK_RELEASE),
         stands_for=ADDRESS_KIND,
     )
     processes_only: ClassVar[bool] = True

@@ -2,23 +2,29 @@
 
 import errno
 import os
+import queue
 import shutil
 import socket
+import time
 from contextlib import closing
 from dataclasses import replace
 
 import pytest
 
+from clussvc.model.config import Config
 from clussvc.model.voting.witness import Witness
 from clussvc.model.voting.witness_url import parse_store_url
+from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.devices.stores import preparation
 from clussvc.quorum.devices.stores.credentials import parse_credential
+from clussvc.quorum.devices.stores.objects import TRIAL_PREFIX
 from clussvc.quorum.devices.stores.transport import HttpRequest, Transport
 from clussvc.quorum.devices.stores.witness import StoreWitness
 from clussvc.service.main import main
 from clussvc.service.witness_daemon import storage
 from clussvc.service.witness_daemon.clients import Clients
 from clussvc.service.witness_daemon.server import WitnessServer
+from clussvc.service.workers.witness import WitnessManager
 from tests.adapters.quorum.stores.test_object_storage import DROP_1, DROP_2, TOKEN, _patient, refusal  # noqa: F401
 from tests.ports import free_port
 
@@ -73,6 +79,21 @@ def test_the_first_decision_survives_a_restart(daemon):
     daemon.start()
 
     assert DROP_2 == node.decide(DROP_1)
+
+
+def test_a_check_reports_how_long_the_daemon_takes_to_sync_a_decision(daemon, monkeypatch):
+    monkeypatch.setattr(storage, "sync_directory", lambda _: time.sleep(0.04))
+    config = Config(cluster="c", name="C", witness=daemon.witness, witness_credential=daemon.credential.text)
+    inbox, before = queue.SimpleQueue(), set(daemon.data.rglob(f"{TRIAL_PREFIX}*"))
+    manager = WitnessManager("c", WitnessWriter(node=1, boot=1), inbox.put, lambda: config)
+    try:
+        manager.watch(daemon.witness)
+        checked = inbox.get(timeout=30)
+    finally:
+        manager.stop()
+
+    assert checked.decision_ms >= 40
+    assert set(daemon.data.rglob(f"{TRIAL_PREFIX}*")) == before
 
 
 def test_nothing_is_reported_before_the_file_and_its_directory_are_synced(daemon, monkeypatch):

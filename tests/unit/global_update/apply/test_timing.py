@@ -19,6 +19,7 @@ from clussvc.global_update.updates import (
 from clussvc.membership.adaptive.policy import lease_floor
 from clussvc.model.quorum import Quorum, QuorumKind, slowest_silence_ms
 from clussvc.model.settings import LEASE_MS_RANGE, timing_for_lease
+from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.global_update.world import CREATE_CLUSTER, N1, N2, N3, World, join, three_nodes
 
 
@@ -148,6 +149,27 @@ def test_disks_and_servers_keep_the_release_budget_of_lan(auto):
     floor = lease_floor(replace(auto.config, resources={disk.id: disk}))
 
     assert (500, "resources of the type Physical Disk need the full release budget") == (floor.lease_ms, floor.because)
+
+
+@pytest.mark.parametrize("name", ["PostgreSQL Copy", "PostgreSQL Leader", "MariaDB Replica", "MariaDB Primary"])
+@pytest.mark.parametrize(("level", "lease_ms"), [(2, 500), (3, 200)])
+def test_replicated_databases_get_the_shortest_lease_from_level_3(auto, name, level, lease_ms):
+    types = World().do(replace(CREATE_CLUSTER, level=level, types=tuple(built_in_declarations()))).config.types
+    database = replace(next(iter(auto.config.resources.values())), type=name)
+
+    assert lease_floor(replace(auto.config, types=types, resources={database.id: database})).lease_ms == lease_ms
+
+
+@pytest.mark.parametrize(
+    ("level", "path", "lease_ms"),
+    [(3, "witness://host", 200), (2, "witness://host", 500), (3, "/share", 500), (3, "s3://bucket", 500), (3, "", 500)],
+)
+def test_two_nodes_get_the_shortest_lease_only_with_the_witness_daemon_from_level_3(level, path, lease_ms):
+    world = join(World().do(replace(CREATE_CLUSTER, level=level, timing_profile="auto")).up(N1), "NODE2")
+    world.do(SetWitness(path=path, token="0" * 16, credential="secret" if "://" in path else ""))
+    need(world, N2, 200)
+
+    assert need(world, N1, 200, shorten=True) == lease_ms
 
 
 @pytest.mark.parametrize(("level", "stays_open"), [(1, False), (2, True)])
