@@ -17,11 +17,12 @@ The witness has the role of an external arbitrator, like Corosync's qdevice.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.settings import LAN, Timing
 from clussvc.model.sites import nodes_in_site
 from clussvc.model.voting.witness import Witness, WitnessTie
 from clussvc.quorum.non_voters import is_non_voter
@@ -60,6 +61,11 @@ ONE_WAY_HEARTBEATS = 3.25
 
 OTHER_SITE_HEARTBEATS = 3.6
 """Intervals of silence before which a half outside the preferred site never queries the witness."""
+
+TRANSITION_HEARTBEATS = 3
+"""Old intervals after a change of the timing during which heartbeats and leases of the old timing are still expected.
+The old leases last that long.
+"""
 
 LEASE_SHARE = 0.2
 """Fraction of a lease. When only this much of a lease is left, the voter that gave it counts as being in the other
@@ -109,6 +115,10 @@ class WitnessClient:
         self._has_claimed = False
         """Whether the outcome of a claim is unknown."""
         self._tie: WitnessTie | None = None
+        self._configured: Timing | None = None
+        self._timing = LAN
+        """The timing by which a tie is recognised: the configured one, except just after a change."""
+        self._transition_until_ms = 0
         self.next_ms: int | None = None
         """When to re-evaluate even if no event occurs."""
 
@@ -166,6 +176,7 @@ class WitnessClient:
         self.next_ms = self._tie = None
         if config is None or not config.witness.configured or not config.witness.opened:
             return None
+        self._follow_timing(config.timing, now_ms)
         # Query even a closed witness, because its virtual voter may still be in the log.
         version = config.witness.opened
         if self.decision is not None and self.decision.version >= version:
@@ -184,7 +195,7 @@ class WitnessClient:
             self._tie = WitnessTie.UNWRITABLE
         elif is_tie or (holds and config.witness_open and self._expects_tie(config, table, partition, now_ms)):
             self._tie = WitnessTie.WAITING
-            if not self._reaches_witness(config, now_ms):
+            if not self._reaches_witness(now_ms):
                 at_ms = self._retry_ms if self._has_failed else now_ms
             elif is_tie and stranded:
                 drop, at_ms = max(config.voters - partition), now_ms
@@ -204,6 +215,19 @@ class WitnessClient:
         self._pending = QueryWitness(witness=config.witness, version=version, voters=config.voters, drop=drop)
         return self._pending
 
+    def _follow_timing(self, timing: Timing, now_ms: int) -> None:
+        """Adopt the configured timing, without mistaking a slower heartbeat or a shorter old lease for a tie."""
+        former, self._configured = self._configured or timing, timing
+        if former is not timing and former != timing:
+            self._transition_until_ms = now_ms + TRANSITION_HEARTBEATS * former.heartbeat_interval_ms
+            self._timing = replace(
+                timing,
+                heartbeat_interval_ms=max(self._timing.heartbeat_interval_ms, timing.heartbeat_interval_ms),
+                lease_ms=min(self._timing.lease_ms, timing.lease_ms),
+            )
+        elif now_ms >= self._transition_until_ms:
+            self._timing = timing
+
     def _claim_ms(
         self, config: Config, table: HeartbeatTable, half: frozenset[NodeId], until_ms: int, *, second: bool, last: bool
     ) -> int:
@@ -222,7 +246,7 @@ class WitnessClient:
 
     def _expects_tie(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], now_ms: int) -> bool:
         """Return whether a heartbeat is missing, in either direction, for at least half of the voters."""
-        overdue_ms = int(OVERDUE_HEARTBEATS * config.timing.heartbeat_interval_ms)
+        overdue_ms = int(OVERDUE_HEARTBEATS * self._timing.heartbeat_interval_ms)
         punctual = len(partition)
         for voter in partition - {self._node}:
             heartbeat, quiet_ms = table.last(voter), table.quiet_from_ms(voter)
@@ -232,9 +256,9 @@ class WitnessClient:
                 punctual -= 1
         return 2 * punctual <= len(config.voters)
 
-    def _reaches_witness(self, config: Config, now_ms: int) -> bool:
+    def _reaches_witness(self, now_ms: int) -> bool:
         """Return whether an answer of the witness has arrived during this fault, and within the last lease."""
-        return self._answered_ms is not None and now_ms - self._answered_ms <= config.timing.lease_ms
+        return self._answered_ms is not None and now_ms - self._answered_ms <= self._timing.lease_ms
 
     def _half_is_connected(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> bool:
         """Return whether this half has made round trips since those with the other half ended.
@@ -242,7 +266,7 @@ class WitnessClient:
         A node that loses all its links notices them one by one, and for a moment seems to be in a half.
         """
         ended_ms = max(table.lease_until_ms(voter) for voter in config.voters - partition)
-        later_ms = ended_ms + OVERDUE_HEARTBEATS * config.timing.heartbeat_interval_ms
+        later_ms = ended_ms + OVERDUE_HEARTBEATS * self._timing.heartbeat_interval_ms
         return all(table.lease_until_ms(voter) > later_ms for voter in partition - {self._node})
 
     def _disks_allow_claim(
@@ -259,10 +283,10 @@ class WitnessClient:
         ``next_ms``.
         """
         partition = {self._node} & config.voters
-        timing = config.timing
+        timing = self._timing
         for voter in config.voters - partition:
             heartbeat, quiet_ms = table.last(voter), table.quiet_from_ms(voter)
-            if heartbeat is None or quiet_ms is None or self._is_missed(config, heartbeat):
+            if heartbeat is None or quiet_ms is None or self._is_missed(heartbeat):
                 continue
             silent_at_ms = quiet_ms + int(SILENT_HEARTBEATS * timing.heartbeat_interval_ms)
             short_at_ms = table.lease_until_ms(voter) - int(LEASE_SHARE * timing.lease_ms)
@@ -270,16 +294,16 @@ class WitnessClient:
                 partition.add(voter)
         return frozenset(partition)
 
-    def _is_missed(self, config: Config, heartbeat: Heartbeat) -> bool:
+    def _is_missed(self, heartbeat: Heartbeat) -> bool:
         """Return whether a peer lacks two of this node's heartbeats. Both ends of a one-way cut then see the tie."""
-        limit_ms = 2 * config.timing.heartbeat_interval_ms
+        limit_ms = 2 * self._timing.heartbeat_interval_ms
         return any(report.node == self._node and report.silent_ms >= limit_ms for report in heartbeat.reports)
 
     def _is_preferred(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], leader: NodeId | None, now_ms: int
     ) -> bool:
         """Return whether this half wins the tie. The reachable nodes without a vote belong to it too."""
-        silent = table.unheard(int(SILENT_HEARTBEATS * config.timing.heartbeat_interval_ms), now_ms)
+        silent = table.unheard(int(SILENT_HEARTBEATS * self._timing.heartbeat_interval_ms), now_ms)
         return wins_tie(config, partition | (config.nodes.keys() - config.voters - set(silent)), leader)
 
     def _after_preferred_site_ms(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> int:
@@ -291,27 +315,27 @@ class WitnessClient:
         preferred = nodes_in_site(config, config.preferred_site) & config.voters
         if not preferred or preferred & partition:
             return 0
-        wait_ms = int(OTHER_SITE_HEARTBEATS * config.timing.heartbeat_interval_ms)
-        return self._last_contact_ms(config, table, preferred) + wait_ms
+        wait_ms = int(OTHER_SITE_HEARTBEATS * self._timing.heartbeat_interval_ms)
+        return self._last_contact_ms(table, preferred) + wait_ms
 
     def _after_other_half_ms(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> int:
         """Return when the other half has claimed the tie, whatever its rank."""
-        contact_ms = self._last_contact_ms(config, table, config.voters - partition)
-        return max(contact_ms, self._not_before_ms) + config.timing.lease_ms + config.timing.heartbeat_interval_ms
+        contact_ms = self._last_contact_ms(table, config.voters - partition)
+        return max(contact_ms, self._not_before_ms) + self._timing.lease_ms + self._timing.heartbeat_interval_ms
 
     def _second_query_ms(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], until_ms: int
     ) -> int:
         """Return when to query although the other half is preferred."""
-        timing = config.timing
-        contact_ms = self._last_contact_ms(config, table, config.voters - partition)
+        timing = self._timing
+        contact_ms = self._last_contact_ms(table, config.voters - partition)
         wait_ms = max(int(SECOND_HEARTBEATS * timing.heartbeat_interval_ms), timing.lease_ms // 2)
         earliest_ms = contact_ms + int(ONE_WAY_HEARTBEATS * timing.heartbeat_interval_ms)
         return max(earliest_ms, min(contact_ms + wait_ms, until_ms - int(LEASE_SHARE * timing.lease_ms)))
 
-    def _last_contact_ms(self, config: Config, table: HeartbeatTable, voters: frozenset[NodeId]) -> int:
+    def _last_contact_ms(self, table: HeartbeatTable, voters: frozenset[NodeId]) -> int:
         """Return when the last round trip with any of these voters ended. Their heartbeats may still be arriving."""
-        timing, latest_ms = config.timing, 0
+        timing, latest_ms = self._timing, 0
         for voter in voters:
             heartbeat, limit_ms = table.last(voter), table.lease_until_ms(voter)
             if heartbeat and not heartbeat.receives(self._node, int(SILENT_HEARTBEATS * timing.heartbeat_interval_ms)):

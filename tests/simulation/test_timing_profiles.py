@@ -222,6 +222,17 @@ def test_a_slow_witness_daemon_rules_out_the_shortest_lease(response_ms: int, de
         assert lease_ms(world) == wanted_ms
 
 
+@pytest.mark.parametrize("seed", [2, 5, 8])
+def test_a_change_of_the_lease_is_not_mistaken_for_a_tie(seed: int) -> None:
+    with World(nodes=2, seed=seed, log="raft", newest=True) as world:
+        two_with_the_daemon(world)
+        for minimum_ms in (6_000, 0):
+            assert world.do(SetClusterProperties(common={"MinimumLease": minimum_ms}, quicker=True)) is None
+            world.run_for(7_000)
+
+        assert (lease_ms(world), world.witness.decisions) == (200, {})
+
+
 @pytest.mark.parametrize("node", ["n1", "n2"])
 def test_a_hiccup_at_the_shortest_lease_with_the_daemon_moves_nothing_and_keeps_the_tie_breaker(node: str) -> None:
     with World(nodes=2, seed=1, log="raft", newest=True) as world:
