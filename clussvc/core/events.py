@@ -184,6 +184,13 @@ class HealthProbed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ProcessesCounted:
+    """The number of processes that this node's resource monitors would have to release."""
+
+    count: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PeerMoved:
     """A node, authenticated by its certificate, has announced new addresses."""
 
@@ -225,6 +232,7 @@ Event = (
     | UnfenceFinished
     | InterfacesChanged
     | HealthProbed
+    | ProcessesCounted
     | PeerMoved
     | WitnessAnswered
     | WitnessChecked

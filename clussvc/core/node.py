@@ -57,6 +57,7 @@ from clussvc.core.events import (
     MonitorReported,
     PeerMoved,
     PeerOnOldLog,
+    ProcessesCounted,
     ProposalFailed,
     ProposalFailure,
     QuorumChangeReceived,
@@ -429,6 +430,8 @@ class NodeCore:
                 self._network.interfaces_changed(event)
             case HealthProbed():
                 self._health.own.probe = event.probe
+            case ProcessesCounted():
+                self._timing.measure_processes(event.count)
             case PeerMoved():
                 self._network.peer_moved(event)
             case WitnessAnswered():

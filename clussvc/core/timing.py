@@ -18,6 +18,7 @@ from clussvc.membership.adaptive.policy import (
     STEPS_MS,
     LeaseNeed,
     limited,
+    need_for_processes,
     need_for_quorum_disk,
     need_for_slow_disk,
     need_for_trial_decision,
@@ -125,6 +126,10 @@ class TimingMonitor:
         typical_ms, self._witness_ms = min(response_ms, self._witness_ms), response_ms
         for need in (need_for_witness(typical_ms), need_for_trial_decision(decision_ms)):
             self._require(need, beyond_ms=STEPS_MS[0])
+
+    def measure_processes(self, count: int) -> None:
+        """Record how many processes a release would have to suspend or kill."""
+        self._require(need_for_processes(count), beyond_ms=STEPS_MS[0])
 
     def measure_quorum_disk(self, renewal_ms: int) -> None:
         """Measure a renewal of the disk lease, unless that lease is fixed and so does not follow the profile."""

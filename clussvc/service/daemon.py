@@ -125,7 +125,7 @@ from clussvc.service.workers.console import ConsoleManager
 from clussvc.service.workers.data_dir_watch import DataDirWatch
 from clussvc.service.workers.fence_recorder import FenceRecorder
 from clussvc.service.workers.fencing import FencingManager, with_suspects
-from clussvc.service.workers.health_probe import HealthProber, others_can_write
+from clussvc.service.workers.health_probe import HealthProber, count_processes, others_can_write
 from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.operations import OperationWorker
 from clussvc.service.workers.sampler import node_sampler
@@ -309,6 +309,7 @@ class ClusterService(Runtime):
             record=self._sign_of_life.compose,
             clones=self._clones,
             is_replaceable=lambda: others_can_write(self._core.config, self._view),
+            processes=lambda: count_processes(self._core.config, self._node_config.run),
         )
 
     def _make_core(

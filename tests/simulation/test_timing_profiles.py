@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.core.events import WitnessChecked
+from clussvc.core.events import ProcessesCounted, WitnessChecked
 from clussvc.global_update.updates import ReportStall, SetClusterProperties
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import PROFILES
@@ -182,6 +182,20 @@ def test_the_witness_breaks_a_tie_immediately_after_a_change_of_the_lease() -> N
         world.crash("n1")
 
         world.run_until(lambda: world.online_on(group) == "n2", limit_ms=10_000)
+
+
+def test_many_processes_get_the_release_budget_of_lan_until_they_are_gone() -> None:
+    with World(nodes=3, seed=1, newest=True) as world:
+        adaptive(world)
+        await_floor(world)
+        budgets_ms = []
+        for count in (128, 129):
+            world.post(world.node("n1"), ProcessesCounted(count=count))
+            world.run_for(400)
+            budgets_ms.append(world.config.timing.release_budget_ms)
+
+        assert budgets_ms == [150, 300]
+        await_floor(world)
 
 
 def two_with_the_daemon(world: World) -> GroupId:

@@ -39,6 +39,8 @@ DAEMON_LEVEL: Final = 3
 
 SMALL_NODES_MAX: Final = 8
 SMALL_RESOURCES_MAX: Final = 100
+SMALL_PROCESSES_MAX: Final = 128
+"""The processes of a node's resources that the shortest release budget has time to suspend, and then to kill."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,6 +64,12 @@ def lease_for_delay(delay_ms: int) -> int:
 def need_for_slow_disk(sync_ms: int) -> LeaseNeed:
     """Return the need of a node with a slow disk. No lease waits for a sync, but a release may touch files."""
     return LeaseNeed(lease_ms=AUTO_START_MS, because=f"took {sync_ms} ms to sync its disk")
+
+
+def need_for_processes(count: int) -> LeaseNeed:
+    """Return the need of a node whose resources have this many processes. A release examines each of them."""
+    lease_ms = AUTO_START_MS if count > SMALL_PROCESSES_MAX else STEPS_MS[0]
+    return LeaseNeed(lease_ms=lease_ms, because=f"has more than {SMALL_PROCESSES_MAX} processes to release")
 
 
 def need_for_witness(response_ms: int) -> LeaseNeed:
@@ -104,6 +112,11 @@ def lease_floor(config: Config) -> LeaseNeed:
     if config.minimum_lease_ms > lease_ms:
         return LeaseNeed(lease_ms=config.minimum_lease_ms, because=f"MinimumLease is {config.minimum_lease_ms}")
     return LeaseNeed(lease_ms=lease_ms, because=reason or f"no recent delay was longer than {HARMLESS_MS} ms")
+
+
+def allows_short_leases(config: Config) -> bool:
+    """Return whether good measurements could select a shorter lease than that of ``lan``."""
+    return config.timing.adaptive and lease_floor(config).lease_ms < AUTO_START_MS
 
 
 def describe_lengthened_lease(config: Config) -> str:

@@ -4,6 +4,8 @@ One thread repeatedly writes, syncs and removes a small file. It is separate bec
 thread polls that result and the connections, a few times per second while anything is in doubt, and notifies the core
 of changes. The core decides what follows (:mod:`clussvc.membership.node_health`).
 
+The second thread also counts the processes of the resources, for the timing profile ``auto``.
+
 The first thread also times its writes, and restores the reserved space (:mod:`clussvc.linux.space_reserve`).
 
 The file also holds the node's last sign of life (:mod:`clussvc.service.workers.sign_of_life`). In that case it is
@@ -21,12 +23,16 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.core.disks import are_enough_writers
-from clussvc.core.events import HealthProbed
+from clussvc.core.events import HealthProbed, ProcessesCounted
 from clussvc.linux.space_reserve import restore_reserve
+from clussvc.membership.adaptive.policy import allows_short_leases
 from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.view import LiveView
+from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, monitor_directory
+from clussvc.resources.monitor.process.cgroups import MonitorCgroups
+from clussvc.resources.monitor.process.tags import ProcessTags
 
 POLL_INTERVAL_S: Final = 0.25
 DOUBT_S: Final = 3.0
@@ -43,6 +49,7 @@ SLOW_FOR_S: Final = 2.0
 """The disk counts as slow when every write has taken at least SLOW_S for this long."""
 SPACE_POLL_S: Final = 1.0
 """How often free space is polled between writes. Nodes that fill up together must notice that before one withdraws."""
+COUNT_INTERVAL_S: Final = 2.0
 
 MEMBER_BYTES: Final = 4_096
 JOINING_BYTES: Final = 1_048_576
@@ -105,6 +112,17 @@ def others_can_write(config: Config | None, view: LiveView) -> bool:
     return config is not None and are_enough_writers(config, writable, view.coordinator)
 
 
+def count_processes(config: Config | None, run_dir: Path) -> int:
+    """Return the number of processes in the cgroups of the monitors, or 0 if the lease does not depend on it."""
+    if config is None or not allows_short_leases(config):
+        return 0
+    try:
+        directories = [monitor_directory(run_dir, name) for name in dirty_monitors(run_dir)]
+        return sum(len(MonitorCgroups(directory, ProcessTags()).members()) for directory in directories)
+    except OSError:  # A monitor is being replaced.
+        return 0
+
+
 class HealthProber:
     """The health probe of one node. ``start`` and ``stop`` may be called once each."""
 
@@ -114,10 +132,11 @@ class HealthProber:
         *,
         unreached: Callable[[], Mapping[int, str]],
         is_member: Callable[[], bool],
-        notify: Callable[[HealthProbed], None],
+        notify: Callable[[HealthProbed | ProcessesCounted], None],
         record: Callable[[], bytes] = bytes,
         is_replaceable: Callable[[], bool] = lambda: False,
         clones: Callable[[], Mapping[NodeId, str]] = dict,
+        processes: Callable[[], int] = int,
     ) -> None:
         """``unreached`` returns the nodes without a connection, with the reasons. ``notify`` is called in the probe's
         own thread. ``record`` returns the sign of life to store. While ``is_replaceable``, a disk on which every write
@@ -129,6 +148,8 @@ class HealthProber:
         self._notify = notify
         self._record = record
         self._clones = clones
+        self._processes = processes
+        self._count_due_s = 0.0
         self._is_replaceable = is_replaceable
         self._record_due = threading.Event()
         self._unwritable = ""
@@ -238,3 +259,10 @@ class HealthProber:
             if result != reported:
                 reported = result
                 self._notify(HealthProbed(probe=result))
+            self._report_processes()
+
+    def _report_processes(self) -> None:
+        if time.monotonic() >= self._count_due_s:
+            self._count_due_s = time.monotonic() + COUNT_INTERVAL_S
+            if count := self._processes():
+                self._notify(ProcessesCounted(count=count))

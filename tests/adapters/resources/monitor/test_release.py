@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -26,14 +27,18 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
     TerminateResource,
 )
+from clussvc.model.settings import auto_timing
 from clussvc.model.states import ResourceState
 from clussvc.resources.monitor.client import leftovers
 from clussvc.resources.monitor.client.connection import MonitorClient
 from clussvc.resources.monitor.client.leftovers import Leftovers
+from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.resources.monitor_session import ResourcesReleased
+from clussvc.service.workers.health_probe import count_processes
 from tests.adapters.resources.conftest import COMMAND, WAIT_S, Driver, alive, read_pid, spec, wait_until
 from tests.adapters.resources.suspending import BUDGET_MS, Counter, needs_freezer, suspendable
+from tests.unit.global_update.world import three_nodes
 
 pytestmark = needs_freezer
 
@@ -134,6 +139,19 @@ def receive(peer: socket.socket, count: int) -> int:
         while received < count and (chunk := peer.recv(count)):
             received += len(chunk)
     return received
+
+
+def test_the_service_counts_the_processes_that_a_release_would_have_to_stop(driver: Driver, tmp_path: Path):
+    config, counter = three_nodes().config, Counter(tmp_path)
+    auto = replace(config, timing=auto_timing(500))
+    run_dir = driver.directory.parent
+    mark_dirty(run_dir, driver.directory.name)
+    before = count_processes(auto, run_dir)
+    driver.online(counter.application())
+    counter.wait_counting()
+
+    wait_until(lambda: count_processes(auto, run_dir) >= before + 2, "both processes are counted")
+    assert count_processes(config, run_dir) == 0
 
 
 def test_a_terminated_process_does_not_send_its_queued_data(driver: Driver, tmp_path: Path):
