@@ -121,6 +121,15 @@ def test_the_secret_is_not_shown_and_an_export_applies(run, access, tmp_path):
 
 
 @pytest.mark.usefixtures("files")
+def test_wait_succeeds_only_when_both_disks_are_in_sync(run, access):
+    access.report_in_sync("FILES Disk", "NODE1")
+    assert "has not reached that state" in run("mirror wait FILES --timeout 1", fails=True)
+
+    access.report_in_sync("FILES Disk", "NODE1", "NODE2")
+    assert "FILES Disk in group FILES: Online" in run("mirror wait FILES")
+
+
+@pytest.mark.usefixtures("files")
 def test_replace_keeps_the_disk_that_has_the_data(run, access):
     assert "Move it first" in run("mirror replace FILES NODE1 /dev/sdx", fails=True)
     assert "out of sync" in run("mirror replace FILES NODE3 /dev/sdx", fails=True)

@@ -195,6 +195,7 @@ NEED_MORE = {
     "node clear-quarantine N": "node N /clearquarantine",
     "mirror list --all": ". mirror",
     "mirror show G": "mirror G",
+    "mirror wait G --timeout 1": "mirror G /wait:1",
     "mirror create G /dev/sdb --network 10.0.1.0/24 --mount /m --file-system xfs --id 1": (
         "mirror G /create /disk:/dev/sdb /network:10.0.1.0/24 /mount:/m /filesystem:xfs /id:1"
     ),
@@ -544,3 +545,26 @@ def test_set_confirms_the_new_values_but_no_secret(run):
     assert "Changed group 'WEB': FailoverThreshold is now 5.\n" == run("group set WEB failoverthreshold=5").stdout
     confirmed = run("group set WEB --private Password=hunter22").stdout
     assert "Password is now" in confirmed and "hunter22" not in confirmed
+
+
+@pytest.fixture
+def set_replica(run):
+    run("group create SQL --template postgresql-ha address=192.0.2.50/24")
+
+    def set_replica(assignment):
+        result = run(f"resource set 'SQL Replica' {assignment}")
+        assert result.exit_code == 0, result.output
+        return result.output
+
+    return set_replica
+
+
+def test_a_new_archive_command_in_settings_is_accepted_with_the_safer_way(set_replica):
+    assert "setup-backups" not in set_replica("Settings=work_mem=8MB")
+    assert "setup-backups SQL --command" in set_replica("Settings=Archive_Command=/bin/archive")
+    assert "setup-backups" not in set_replica("Settings=Archive_Command=/bin/archive,work_mem=8MB")
+
+
+def test_a_delay_names_the_wal_that_is_kept_for_it(set_replica):
+    assert "KeepMB (1024) must hold" in set_replica("Delays=NODE3=3600")
+    assert "KeepMB" not in set_replica("Delays=")

@@ -19,6 +19,7 @@ from cluster_cli.commands.declaration import IGNORED, argument, change, flag, op
 from cluster_cli.commands.kinds import (
     GROUP,
     NODE,
+    SECONDS,
     Word,
 )
 from cluster_cli.output.render import Screen
@@ -47,6 +48,17 @@ def show(session: Session, group: str | None) -> Screen:
     """Show both disks of a mirror, and the progress of a resynchronisation or verification."""
     session.require_level_2_release()
     return _wait(session, group, _is_in_sync)
+
+
+@query("mirror wait")
+@_GROUP
+@option("--timeout", SECONDS, "Wait at most this long.", "timeout_s")
+def wait(session: Session, group: str, timeout_s: int | None) -> Screen:
+    """Show the progress of a mirror until it is online and both disks are in sync."""
+    session.require_terminal()
+    session.waits = True
+    session.timeout_s = timeout_s
+    return show(session, group)
 
 
 def _one(session: Session, name: str) -> Mirror:

@@ -10,8 +10,9 @@ from clussvc.model.resources.durability import node_entries
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.suggestions import command
 from clussvc.resources.hooks.results import HostServer, Verdict
-from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resources.hooks.views import Change, ResourceView, Values
 from clussvc.resources.sdk.change_checks import access_verdicts
+from clussvc.resources.types.postgresql.backup.pgbackrest import pairs
 from clussvc.resources.types.postgresql.config.openings import hba_openings
 
 HOST_SERVER: Final = HostServer(name="PostgreSQL", units=("postgresql.service",), programs=("postgres",))
@@ -43,10 +44,31 @@ def property_verdicts(change: Change, info: TypeDeclaration) -> Iterator[Verdict
 
 
 def replica_verdicts(change: Change) -> Iterator[Verdict]:
-    """Judge Access, and describe a change of Settings that a reload may not apply."""
+    """Judge Access, point out risky values, and describe a change of Settings that a reload may not apply."""
     yield from access_verdicts(change, hba_openings)
+    yield from map(Verdict.note, _risk_notes(change))
     if "Settings" in change.changed and not change.needs_restart and Remark.RELOADS not in change.remarks:
         yield from map(Verdict.effect, _restart_notes(change.new, change.remarks))
+
+
+def _risk_notes(change: Change) -> Iterator[str]:
+    replica = change.new
+    if _has_archive_command(replica.stored) and not _has_archive_command(change.old_stored):
+        group = next((primary.group for primary in replica.primaries()), "GROUP")
+        setup = command("postgresql", "setup-backups", group, "--command", "BACKUP", "--archive-command", "ARCHIVE")
+        yield (
+            "An archive_command in Settings also runs on a replica that is promoted by hand, whose WAL would mislead a "
+            f"restore. To prevent that, remove it and run: {setup}"
+        )
+    if "Delays" in change.changed and replica.items("Delays"):
+        yield (
+            "After a restart or a change of primary, a delayed replica receives no WAL until it has replayed what it "
+            f"has. KeepMB ({replica.number('KeepMB')}) must hold the WAL of a whole delay."
+        )
+
+
+def _has_archive_command(values: Values) -> bool:
+    return any(name.lower() == "archive_command" and value for name, value in pairs(values, "Settings").items())
 
 
 def _restart_notes(replica: ResourceView, remarks: Mapping[Remark, str]) -> Iterator[str]:
