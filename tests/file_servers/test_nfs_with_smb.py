@@ -1,4 +1,4 @@
-"""What happens when Samba and Ganesha serve one directory. The table in docs/how-to/nfs.md rests on these tests."""
+"""What happens when Samba and Ganesha serve one directory. The warning in docs/how-to/nfs.md rests on these tests."""
 
 import os
 from types import SimpleNamespace

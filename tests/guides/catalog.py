@@ -83,8 +83,6 @@ def disks(*names: str) -> str:
 NODES = "NODE1 NODE2 NODE3"
 DISK_NEEDS = ("mkfs.ext4", "/dev/loop-control")
 DISK_FILES = {"/dev/disk/by-id/": "/srv/shared/"}
-# The default timing profile declares nodes down when other tests keep the computer busy.
-TOLERANT_TIMING = {"/create /ipaddr:": f"/create /profile:{LONG_LEASE} /ipaddr:"}
 # Without systemd, Generic Service runs the init script of the same name.
 MYAPP = run(NODES, "install $FILES/myapp /etc/init.d/")
 HAPROXY = {
@@ -112,7 +110,21 @@ def on_quickstart(page: str, **details) -> Guide:
     return Guide(page=page, after=QUICKSTART, **details)
 
 
-REPLICATION = on_quickstart("how-to/postgresql-replication.md", needs=("psql", "/usr/lib/postgresql"))
+REPLICATION = on_quickstart(
+    "how-to/postgresql-replication.md",
+    needs=("psql", "/usr/lib/postgresql"),
+    # The page only mentions that readers can use a load-balanced address.
+    cleanup=run(
+        "NODE1",
+        "nlb create READERS /ip:10.77.0.52 /mask:255.255.255.0 /hosts:NODE1,NODE2,NODE3 "
+        '/rule:"All 5432 TCP Multiple None probe=tcp"',
+        "cluster group start READERS --wait",
+    )
+    + run(
+        "client wait expect=17", "psql 'postgresql://shop:secret@10.77.0.52/shop?connect_timeout=2' -c 'table orders'"
+    )
+    + run("NODE1", "cluster group stop READERS --wait"),
+)
 
 MARIADB = {"page": "how-to/mariadb.md", "needs": ("mariadbd", "mariadb-backup")}
 MARIADB_LAB = run("host", "script/lab up --cluster vm")
@@ -123,8 +135,17 @@ BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
 SHARED_DISK_DATABASE = Guide(
     page="how-to/postgresql-shared-disk.md",
     needs=(*DISK_NEEDS, "psql", "/usr/lib/postgresql"),
-    setup=new_lab("--nodes 2") + run("NODE1", "truncate -s 256M /srv/shared/data-disk"),
-    substitutions=DISK_FILES | TOLERANT_TIMING,
+    setup=new_lab("--nodes 2")
+    + run(
+        "NODE1",
+        "truncate -s 256M /srv/shared/data-disk",
+        f"cluster create PAYROLL --profile {LONG_LEASE} --address 10.77.0.11 --quorum /srv/shared/quorum-disk",
+        "systemctl enable --now clussvc",
+    )
+    + run("NODE1 member save='TOKEN:(clj1-\\S+)'", "cluster node add NODE2")
+    + run("NODE2", "cluster join TOKEN --node NODE2 --address 10.77.0.12", "systemctl enable --now clussvc")
+    + run("NODE2 member", "true"),
+    substitutions=DISK_FILES,
 )
 
 GUIDES = (
@@ -229,7 +250,7 @@ GUIDES = (
         setup=run(NODES, "ip link add br0 up type bridge") + run("NODE1", "sh $FILES/guest-disk /srv/shared/vm1-disk"),
         # The guest is a boot sector, which needs little memory, ignores the power button, and is emulated.
         substitutions=DISK_FILES
-        | {"memory=4096": "memory=16", "/priv Options=": "/priv Accelerator=tcg ShutdownTimeout=1 Options="},
+        | {"memory=4096": "memory=16", " Options=": " Accelerator=tcg ShutdownTimeout=1 Options="},
     ),
     on_quickstart("how-to/load-balancing.md", needs=("nginx",)),
     REPLICATION,

@@ -12,13 +12,12 @@ from tests.sites.guides import SITE_GUIDES
 NOT_GUIDES = {
     "how-to/ansible.md",
     "how-to/mirrored-disk.md",
-    "how-to/multipath.md",
     "operations/operations.md",
     "operations/patching.md",  # tests/systemd/test_patching.py: a lab must not update or reboot its host.
     "operations/rolling-upgrade.md",
 }
 """Pages for look-up, and those that tests/releases (the upgrade), script/test-ansible and
-script/test-machines cover. The lab has no multipath devices."""
+script/test-machines cover."""
 
 ALL_GUIDES = GUIDES + SITE_GUIDES + FILE_SERVER_GUIDES
 each_guide = pytest.mark.parametrize("guide", ALL_GUIDES, ids=lambda guide: guide.path.stem)

@@ -1,4 +1,4 @@
-"""The guides to Samba's features and settings."""
+"""The guide to Samba's features and settings."""
 
 from tests.guides.catalog import DISK_NEEDS, Guide, new_lab, run
 
@@ -26,15 +26,11 @@ _FILE_SERVER = (
     )
 )
 
-GUIDES = tuple(
+GUIDES = (
     Guide(
-        page=page,
+        page="how-to/windows-clients.md",
         needs=(*DISK_NEEDS, "smbd", "smbclient", "mkfs.btrfs"),
         setup=_FILE_SERVER,
-        substitutions=substitutions,
-    )
-    for page, substitutions in (
-        ("how-to/windows-clients.md", {"-U anna": "-U anna%secret"}),  # Nobody is there to answer a password prompt.
-        ("how-to/samba-settings.md", {}),
-    )
+        substitutions={"-U anna": "-U anna%secret"},  # Nobody is there to answer a password prompt.
+    ),
 )
