@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from clussvc.diagnostics import problem_codes
 from clussvc.diagnostics.history.patterns import KNOWN_PATTERNS, PROBLEM_CODES
 from clussvc.model.service_log import event_names
+from cluster_cli.exit_codes import STATUS_MEANINGS
 from tests.docs.pages import ROOT
 
 PROBLEM_SOURCES = [*(ROOT / "clussvc/diagnostics").rglob("*.py"), ROOT / "clussvc/nlb/farm_state.py"]
@@ -52,5 +53,5 @@ def test_every_event_of_the_core_has_a_meaning_and_its_number() -> None:
 
     assert {"group.moved", "node.down"} <= names
     assert names - set(event_names.EVENTS) == set()
-    assert numbers - set(event_names.NUMBERS.values()) == set()
+    assert numbers - set(event_names.NUMBERS.values()) <= STATUS_MEANINGS.keys()
     assert event_names.NUMBERS.keys() <= set(event_names.EVENTS)
