@@ -1,6 +1,6 @@
 # Alerts for clussvc. "page": needs attention now, even at night. "ticket": fix it this week.
 #
-# Load it with rule_files in prometheus.yml; docs/operations/monitoring.md describes the metrics.
+# Load it with rule_files in prometheus.yml; docs/reference/metrics.md describes the metrics.
 groups:
   - name: clussvc
     rules:

@@ -59,7 +59,7 @@ def _common_options() -> str:
 
 
 def _aliases() -> str:
-    first_words = [(code(word), code(" ".join(aliases.expand([word])))) for word in aliases._FIRST_WORDS]
+    first_words = [(code(word), code(" ".join(aliases.expand([word, "NAME"])[:-1]))) for word in aliases._FIRST_WORDS]
     verbs = [(code(verb), code(*others.split())) for verb, others in aliases._VERBS.items()]
     subjects = [(code(word), code(one)) for word, one in aliases._SUBJECTS.items() if word not in (one, f"{one}s")]
     return "\n".join(
