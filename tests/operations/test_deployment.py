@@ -453,7 +453,7 @@ def test_a_rolling_restart_drains_and_stops_at_a_release_that_fails_after_three_
     row = world.run(api.group.rolling_restart("WEB"), at_point)
 
     assert (row["status"], world.access.starts) == ("failed", [("NODE1", "/v2", NODES[1:])])
-    assert "nlb start FARM:NODE1" in row["error"]["message"]
+    assert "cluster nlb start FARM NODE1" in row["error"]["message"]
     assert world.access.serving() == NODES[1:]
 
 

@@ -227,7 +227,7 @@ def release(run: Run) -> None:
     rollout.release(run)
     turn = run.state.get("turn", {})
     for host in turn["hosts"] if turn.get("instance") in run.state.get("broken", ()) else ():
-        start = shlex.join(["nlb", "start", f"{host['farm']}:{host['node']}"])
+        start = shlex.join(["cluster", "nlb", "start", host["farm"], host["node"]])
         run.explain_rollback(f"{host['node']} stays drained until a restart or a deployment passes, or: {start}")
 
 
