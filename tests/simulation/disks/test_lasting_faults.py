@@ -247,7 +247,7 @@ MUTATIONS = {
         partial(test_full_disks_refuse_changes_but_move_and_fail_over, ALL),
     ),
     "auto ignores quorum devices": (
-        (TimingMonitor, "_require", lambda *_: None),
+        (TimingMonitor, "_require", lambda *_, **__: None),
         test_auto_leaves_time_for_a_slow_quorum_disk,
     ),
 }
