@@ -31,10 +31,10 @@ import msgspec
 
 from clussvc.global_update.format_versions import (
     LATER_FIELDS,
-    NEW_FIELDS,
     declarations_in,
     format_of_proposal,
     later_values,
+    new_fields_of,
 )
 from clussvc.global_update.recent_requests import without_prose
 from clussvc.global_update.updates import Batch, Proposal, Update
@@ -140,7 +140,7 @@ def _update_parts(update: Update, depth: int) -> tuple[str, object]:
             raise ClusterError("not-encodable", f"batches of updates are nested deeper than {BATCH_DEPTH_MAX}")
         return "WholeBatch" if update.whole else "Batch", [_update_parts(each, depth + 1) for each in update.updates]
     tag = tag_of(type(update))
-    unused = {name for of, name in NEW_FIELDS if of == tag and not getattr(update, name)}
+    unused = {name for name in new_fields_of(tag) if not getattr(update, name)}
     if not unused and not declarations_in(update):
         return tag, update
     used = (field.name for field in fields(update) if field.name not in unused)

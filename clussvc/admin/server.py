@@ -75,6 +75,8 @@ UNIX_PATH_BYTES_MAX = 107
 
 _HEADER_BYTES = 40
 _GREETING_BYTES_MAX = 1024
+_READ_AHEAD_BYTES = 4096
+"""The size of the first read of a message, which then usually needs no other."""
 _FORBIDDEN_FLAGS = (
     Pyro5.protocol.FLAGS_COMPRESSED
     | Pyro5.protocol.FLAGS_ONEWAY
@@ -209,7 +211,7 @@ class AdminServer:
             # An unauthorized caller gets a few refusals, and then has to free its slot.
             for _ in itertools.count() if caller.role is not None else range(REFUSALS_MAX):
                 daemon.answer(connection, slot)
-                if caller.role is not None:
+                if caller.role is not None and connected.gettimeout() != IDLE_S:
                     connected.settimeout(IDLE_S)
         except Pyro5.errors.ConnectionClosedError:
             return
@@ -354,15 +356,16 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
 
     def __init__(self, connected: socket.socket) -> None:
         super().__init__(connected)
-        self._header = bytearray()
+        self._unread = b""
 
     def next_type(self) -> int:
         """Wait for the next message header, and return the message type.
 
         Raises ProtocolError for a message that is not accepted.
         """
-        self._header = bytearray(super().recv(_HEADER_BYTES))
-        header = Pyro5.protocol.ReceivingMessage(bytes(self._header))
+        self._unread = self._unread or self.sock.recv(_READ_AHEAD_BYTES)
+        self._read_at_least(_HEADER_BYTES)
+        header = Pyro5.protocol.ReceivingMessage(self._unread[:_HEADER_BYTES])
         if header.serializer_id != SERIALIZER_ID and header.type != Pyro5.protocol.MSG_PING:
             if (
                 header.type == Pyro5.protocol.MSG_CONNECT
@@ -378,20 +381,21 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
 
     def _name_serializer(self, greeting: Any) -> None:
         """Refuse a proxy that does not use JSON, and name the setting to change. Its handshake is never decoded."""
-        super().recv(greeting.data_size + greeting.annotations_size)
+        self.recv(_HEADER_BYTES + greeting.data_size + greeting.annotations_size)
         text = json.dumps(f'only JSON is accepted; set Pyro5.config.SERIALIZER = "{SERIALIZER}"').encode()
         self.send(
             Pyro5.protocol.SendingMessage(Pyro5.protocol.MSG_CONNECTFAIL, 0, greeting.seq, SERIALIZER_ID, text).data
         )
 
     def recv(self, size: int) -> bytes:
-        """Read for Pyro5: first the header that was already checked, then from the socket."""
-        if self._header:
-            assert size <= len(self._header), "the library reads header and content separately"
-            taken = bytes(self._header[:size])
-            del self._header[:size]
-            return taken
-        return bytes(super().recv(size))
+        """Read for Pyro5: first what has already been received, then from the socket."""
+        self._read_at_least(size)
+        taken, self._unread = self._unread[:size], self._unread[size:]
+        return taken
+
+    def _read_at_least(self, size: int) -> None:
+        if len(self._unread) < size:
+            self._unread += super().recv(size - len(self._unread))
 
 
 class _PlainJson(Pyro5.serializers.JsonSerializer):  # type: ignore[misc]

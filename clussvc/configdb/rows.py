@@ -206,10 +206,12 @@ SECTIONS: Final = (
 
 def later_row(obj: object) -> Row:
     """Return an object's later fields as JSON values, except those that have their own table."""
-    values = {name: codec.without_unused_traits(value) for name, value in later_values(obj).items()}
-    values.pop("checkpoints", None)
-    row: Row = codec.to_plain(values)
-    return row
+    return {name: later_cell(value) for name, value in later_values(obj).items() if name != "checkpoints"}
+
+
+def later_cell(value: object) -> Any:
+    """Return the JSON value of one later field."""
+    return codec.to_plain(codec.without_unused_traits(value))
 
 
 def with_later(obj: Any, row: Row) -> Any:

@@ -58,6 +58,7 @@ from clussvc.configdb.rows import (
     cluster_row,
     detail_row,
     event_row,
+    later_cell,
     later_row,
     make_config,
     make_event,
@@ -477,15 +478,16 @@ class _Head:
 
 
 def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
-    """Build the head, or reuse ``before`` if it is unchanged: encoding all type declarations costs more than the rest
+    """Build the head from the unchanged fields of ``before``: encoding all type declarations costs more than the rest
     of a save.
     """
     values = later_values(config)
     values.pop("checkpoints", None)
-    same = before is not None and before.row == row and before.sources.keys() == values.keys()
-    if before is not None and same and all(value is before.sources[name] for name, value in values.items()):
+    sources, cells = (before.sources, before.later) if before is not None else ({}, {})
+    kept = {name: cell for name, cell in cells.items() if name in values and values[name] is sources[name]}
+    later = {name: kept[name] if name in kept else later_cell(value) for name, value in values.items()}
+    if before is not None and before.row == row and len(kept) == len(cells) == len(later):
         return before
-    later = later_row(config)
     return _Head(row, later, values, codec.digest_of(sorted({**row, **later}.items())))
 
 

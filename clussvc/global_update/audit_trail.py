@@ -6,15 +6,16 @@ The event history thereby serves as the audit log of configuration changes.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from operator import attrgetter
 from typing import Any, Final
 
 from clussvc.compat.events import with_properties_listed
-from clussvc.global_update.object_values import PRIVATE, ConfigObject, values_of
+from clussvc.global_update.object_values import PRIVATE, ConfigObject, values_besides_common, values_of
 from clussvc.global_update.result import BY_ADMINISTRATOR, event_records
 from clussvc.global_update.secret_values import wholly_secret
 from clussvc.global_update.undo_marks import UNDO_EVENT, undo_cause
 from clussvc.model.config import Config
+from clussvc.model.hot_values import replace
 from clussvc.model.index import changed_keys
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import PROPERTIES, display_value
@@ -36,6 +37,8 @@ _NON_PROPERTY_FIELDS: Final = (
     "node",
 )
 """The fields from which :func:`values_of` derives values other than common properties."""
+_STORED_COMMON: Final = {kind: attrgetter(*(known.attribute for known in table)) for kind, table in PROPERTIES.items()}
+"""For each kind of object, the function that returns the stored values of its common properties."""
 SHOWN_MAX: Final = 60
 """The maximum length of a value in an event message."""
 
@@ -75,7 +78,7 @@ def value_changes(before: Config, after: Config, *, to_show: bool = False) -> It
     See :func:`value_change` for ``to_show``.
     """
     for kind, old, new in _sections(before, after):
-        for key in changed_keys(old, new):
+        for key in changed_keys(old, new) if old is not new else ():
             former, present = old.get(key), new.get(key)
             if getattr(present or former, "instance_of", None) is None:
                 yield from _of_object(kind, (before, former), (after, present), to_show)
@@ -115,18 +118,29 @@ def _of_object(
     named = present or former
     assert named is not None, "one of them is there"
     same_files = former_config.checkpoints is present_config.checkpoints
+    same_common = _has_same_common(kind, former, present)
     if former is not None and present is not None and same_files and _only_common(former, present):
         # Fast path for most of the hundreds of changes in a large entry.
-        for known in PROPERTIES[kind]:
+        for known in () if same_common else PROPERTIES[kind]:
             then, now = getattr(former, known.attribute), getattr(present, known.attribute)
             if then != now and display_value(known, then) != display_value(known, now):
                 yield value_change(kind, named.name, known.name, display_value(known, then), display_value(known, now))
         return
-    both = [{} if obj is None else values_of(config, obj) for config, obj in (old, new)]
-    secrets = {PRIVATE + name for config, obj in (old, new) if obj for name in wholly_secret(config, obj)}
-    for each in dict.fromkeys((*both[0], *both[1])):
-        if both[0].get(each) != both[1].get(each):
-            yield value_change(kind, named.name, each, both[0].get(each), both[1].get(each), each in secrets, to_show)
+    read_values = values_besides_common if same_common else values_of
+    old_values = {} if former is None else read_values(former_config, former)
+    new_values = {} if present is None else read_values(present_config, present)
+    changed = [name for name in old_values | new_values if old_values.get(name) != new_values.get(name)]
+    private = [name.removeprefix(PRIVATE) for name in changed if name.startswith(PRIVATE)]
+    secrets = {PRIVATE + name for config, obj in (old, new) if obj for name in wholly_secret(config, obj, private)}
+    for name in changed:
+        yield value_change(kind, named.name, name, old_values.get(name), new_values.get(name), name in secrets, to_show)
+
+
+def _has_same_common(kind: str, former: ConfigObject | None, present: ConfigObject | None) -> bool:
+    """Return whether it is certain that no common property has changed."""
+    if former is None or present is None or isinstance(present, RegisteredType):
+        return False
+    return bool(_STORED_COMMON[kind](former) == _STORED_COMMON[kind](present))
 
 
 def _only_common(former: ConfigObject, present: ConfigObject) -> bool:

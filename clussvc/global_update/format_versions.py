@@ -198,11 +198,17 @@ def format_of(update: Update) -> int:
         # Only nodes that support the new level may continue past this entry.
         return max([FORMAT_OF_LEVEL[update.level if 0 <= update.level < len(FORMAT_OF_LEVEL) else -1], *used])
     tag = tag_of(type(update))
-    used += [version for (of, name), version in NEW_FIELDS.items() if of == tag and getattr(update, name)]
+    used += [version for name, version in new_fields_of(tag).items() if getattr(update, name)]
     used += [
         version for (of, name, value), version in _NEW_VALUES.items() if of == tag and getattr(update, name) == value
     ]
     return max(used, default=_NEW_UPDATES.get(tag, FIRST_FORMAT))
+
+
+@cache
+def new_fields_of(tag: str) -> Mapping[str, int]:
+    """Return the part of NEW_FIELDS that belongs to one update."""
+    return {name: version for (of, name), version in NEW_FIELDS.items() if of == tag}
 
 
 def declarations_in(update: Update) -> tuple[TypeDeclaration, ...]:

@@ -41,7 +41,12 @@ def values_of(config: Config, obj: ConfigObject) -> Values:
     common = common_values(obj.effective if isinstance(obj, RegisteredType) else obj)
     # An empty SecretProperties is omitted, so that applying an older export does not remove marks that were set later.
     values: Values = {known.name: value for known, value in common if value or known.name != SECRET_PROPERTIES}
-    values |= {f"{PRIVATE}{name}": value for name, value in obj.private.items()}
+    return values | values_besides_common(config, obj)
+
+
+def values_besides_common(config: Config, obj: ConfigObject) -> Values:
+    """Return the part of :func:`values_of` that follows the common properties."""
+    values: Values = {f"{PRIVATE}{name}": value for name, value in obj.private.items()}
     match obj:
         case Node():
             values |= {ATTRIBUTE + name: value for name, value in configured_attributes(obj).items()}

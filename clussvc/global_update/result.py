@@ -7,9 +7,10 @@ affected mapping and preserve the order of creation, which all listings use.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.hot_values import replace
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.index import derive_index
 from clussvc.model.records import Record

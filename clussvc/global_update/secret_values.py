@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import zlib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -42,15 +42,15 @@ def marked_names(config: Config, holder: Holder) -> frozenset[str]:
     return frozenset(each.casefold() for each in names)
 
 
-def wholly_secret(config: Config, holder: Holder) -> frozenset[str]:
-    """Return the private properties whose entire value is secret."""
-    if not holder.private:
+def wholly_secret(config: Config, holder: Holder, among: Collection[str] | None = None) -> frozenset[str]:
+    """Return the private properties whose entire value is secret. ``among`` limits the result to these names."""
+    private = holder.private
+    names = private if among is None else [name for name in among if name in private]
+    if not names:
         return frozenset()
     marked = marked_names(config, holder)
     by_name = is_secret_parameter if isinstance(holder, FenceDevice) else looks_secret
-    return frozenset(
-        name for name, value in holder.private.items() if name.casefold() in marked or by_name(name, value)
-    )
+    return frozenset(name for name in names if name.casefold() in marked or by_name(name, private[name]))
 
 
 def holding_secrets(config: Config, holder: Holder) -> frozenset[str]:
@@ -65,10 +65,14 @@ def shown_private(config: Config, holder: Holder) -> dict[str, PropertyValue]:
     return {name: MASK if name in whole else masked_value(value) for name, value in holder.private.items()}
 
 
-def texts_to_hide(config: Config, holder: Holder) -> set[str]:
-    """Return the texts of this object that must not appear in any message."""
-    whole, found = wholly_secret(config, holder), set[str]()
-    for name, value in holder.private.items():
+def texts_to_hide(config: Config, holder: Holder, among: Collection[str] | None = None) -> set[str]:
+    """Return the texts of this object that must not appear in any message.
+
+    ``among`` limits the search in its private properties to these, which must be set.
+    """
+    whole, found = wholly_secret(config, holder, among), set[str]()
+    for name in holder.private if among is None else among:
+        value = holder.private[name]
         found.update(texts_of_secret(value) if name in whole else embedded_secrets(value))
         found.update(values_in_items(name, value))
     if isinstance(holder, Config):

@@ -887,15 +887,15 @@ def _private_problem(name: str, value: PropertyValue, bytes_max: int) -> str | N
     return None
 
 
+_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
+
+
 def is_printable(text: str) -> bool:
     """Return whether a text is free of control characters, line separators and surrogates.
 
     The ranges are hard-coded because ``str.isprintable`` depends on the Python version, which may differ between nodes.
     """
-    return not any(
-        ord(char) < 0x20 or 0x7F <= ord(char) < 0xA0 or ord(char) in (0x2028, 0x2029) or 0xD800 <= ord(char) < 0xE000
-        for char in text
-    )
+    return _UNPRINTABLE.search(text) is None
 
 
 def _is_fixed(known: PropertyDef, level: int) -> bool:

@@ -878,22 +878,24 @@ class ClusterService(Runtime):
         config = self._core.config
         return config is not None and NodeId(node) in config.evicted and self._view.holds_quorum
 
+    def _follow_config(self, config: Config) -> None:
+        self._types.update_config(config)
+        self._type_problems.update_config(config)
+        self._readiness.update_config(config)
+        self._second_copies.update_config(config)
+        self._balancers.update_config(config)
+        self._monitors.update_config(config)
+        self._connections.update_config(config)
+        self._metrics.on_config(config)
+        self._console.update_config(config)
+        self._audit.update_config(config)
+        self._operations.update_config(config)
+        self._patch_scheduler.update_config(config)
+
     def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
         super()._handle_applied(event)
-        self._types.update_config(event.config)
-        self._type_problems.update_config(event.config)
-        self._readiness.update_config(event.config)
-        self._second_copies.update_config(event.config)
-        self._balancers.update_config(event.config)
-        self._monitors.update_config(event.config)
-        self._connections.update_config(event.config)
-        self._metrics.on_config(event.config)
-        self._console.update_config(event.config)
         update = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
         self._console.sessions.on_config(event.config, update)
-        self._audit.update_config(event.config)
-        self._operations.update_config(event.config)
-        self._patch_scheduler.update_config(event.config)
         if isinstance(update, AddJoinToken) and self._view.phase is NodePhase.MEMBER:
             self._join_handler.track_token(update)
         if NodeId(self._node_config.node_id) in event.config.evicted:

@@ -61,7 +61,7 @@ class KnownSecrets:
                 old = old_sections.get(kind, {})
                 for key in changed_keys(old, new) if old is not new else ():
                     if _inputs(old.get(key)) != _inputs(new.get(key)):
-                        self._note(config, (kind, key), new.get(key))
+                        self._note(config, (kind, key), new.get(key), former=old.get(key))
             if before is not None and (redeclared := {*changed_keys(before.types, config.types)}):
                 for key, resource in config.resources.items():
                     if resource.type.casefold() in redeclared:
@@ -69,10 +69,16 @@ class KnownSecrets:
                 self._note(config, ("cluster", ""), config)
                 self._current = None
 
-    def _note(self, config: Config, key: tuple[str, object], holder: Holder | None) -> None:
+    def _note(
+        self, config: Config, key: tuple[str, object], holder: Holder | None, former: Holder | None = None
+    ) -> None:
         before = self._held.pop(key, None)
-        texts = frozenset(texts_to_hide(config, holder) if holder else ())
         marks = marked_names(config, holder) if holder else frozenset()
+        among = None
+        if holder and former and before is None and not marks:
+            # The object had no secrets, so only its changed values can have any.
+            among = [name for name, value in holder.private.items() if former.private.get(name) != value]
+        texts = frozenset(texts_to_hide(config, holder, among) if holder else ())
         if holder and (texts or marks):
             self._held[key] = _ObjectSecrets(holder.name, texts, marks)
         if before == self._held.get(key):

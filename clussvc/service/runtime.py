@@ -402,6 +402,9 @@ class Runtime:
     def _between_turns(self) -> None:
         """Hook that is called when all actions of the core have been performed."""
 
+    def _follow_config(self, config: Config) -> None:
+        """Hook that is called with the newest configuration before the core's actions. It may skip log entries."""
+
     def _turn(self, event: Event, *, more: bool = False) -> None:
         """Handle one event. ``more`` means that the next one is already waiting."""
         index, started_ms = self._core.index, self._clock.now_ms()
@@ -415,6 +418,8 @@ class Runtime:
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
             self._handle_applied(event)
         if self._core.index > self._acted_index and (actions or not more):
+            assert self._core.config is not None
+            self._follow_config(self._core.config)
             self._acted_index = self._core.index
             with self._applied:
                 self._applied.notify_all()

@@ -1,8 +1,9 @@
 """PySyncObj integration: the pinned version, and replacements for its clock, random numbers, journal and node class.
 
-The library looks up ``monotonicTime``, ``random``, ``createJournal`` and ``open`` as module globals. They are replaced
-once with functions that dispatch to the node running on the current thread. Several nodes can thus run in one process,
-each with its own clock. Outside a node, the functions behave as before. No private name of the library is used.
+The library looks up ``monotonicTime``, ``random``, ``createJournal``, ``createPoller`` and ``open`` as module globals.
+They are replaced once with functions that dispatch to the node running on the current thread. Several nodes can thus
+run in one process, each with its own clock. Outside a node, the functions behave as before. No private name of the
+library is used.
 """
 
 from __future__ import annotations
@@ -90,13 +91,14 @@ def install() -> None:
     with _install_lock:
         if _installed:
             return
-        create_journal = library.createJournal
+        create_journal, create_poller = library.createJournal, library.createPoller
 
         def journal_of_current_node(path: str | None = None) -> Any:
             found = _current.context
             return found.journal if found is not None else create_journal(path)
 
         library.createJournal = journal_of_current_node
+        library.createPoller = lambda kind: _NoPoller() if _current.context is not None else create_poller(kind)
         library.monotonicTime = _now_s
         library.random = _NodeRandom()
         library_serializer.open = _open
@@ -120,6 +122,13 @@ def _open(path: str, mode: str) -> IO[bytes]:
     if _current.context is not None and mode == "rb":
         return io.BytesIO()
     return cast("IO[bytes]", builtins.open(path, mode))
+
+
+class _NoPoller:
+    """Replaces the library's poller, which has no descriptors but would make a system call in every tick."""
+
+    def poll(self, timeout_s: float) -> None:
+        """Return at once."""
 
 
 class _NodeRandom:

@@ -293,7 +293,7 @@ class RaftThread:
             self._reported_progress = prior
             self._on_progress(*prior)
         self._report_leader()
-        if self._wakeup.wait(0):
+        if self._wakeup.wait(0) and not self._has_only_replies():
             return 0.0
         # A step that has applied entries is usually followed by more, so idling would only add work.
         if not calls and self._view.statistics.applied_index == self._applied_index:
@@ -301,14 +301,20 @@ class RaftThread:
         self._applied_index = self._view.statistics.applied_index
         return min(self._next_step_s(), self._node.idle_wake_s)
 
+    def _has_only_replies(self) -> bool:
+        """Return whether nothing but replies is waiting. Those of a commit's slower followers need no step."""
+        with self._lock:
+            is_wanted = self._calls or self._stopping or self._frames_dropped
+            return not is_wanted and all(is_reply(frame) for _, frame in self._frames)
+
     def _next_step_s(self) -> float:
         """Return when the next step is due without a wake-up, and decide whether replies wake the thread."""
         now_s, wake_s, replies_s = steady_s(), self._node.next_wake_s(), self._node.replies_due_s()
         with self._lock:
             self._defer_replies = replies_s is not None
-            if replies_s is None:
+            if replies_s is None or replies_s <= now_s:
                 return now_s if self._frames else wake_s
-        return min(wake_s, replies_s) if replies_s > now_s else wake_s
+        return min(wake_s, replies_s)
 
     def _report_leader(self) -> None:
         now = (self._view.statistics.leader, self._view.lease_until_s > float("-inf"))

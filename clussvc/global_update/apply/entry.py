@@ -12,7 +12,7 @@ The other modules of this package handle the individual updates. This module imp
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from clussvc.global_update.apply import cluster
 from clussvc.global_update.apply.constraints import enforce_constraints
@@ -38,6 +38,7 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.model.config import Config
+from clussvc.model.hot_values import replace
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Record
 from clussvc.model.reports import Report, object_exists

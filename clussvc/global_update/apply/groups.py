@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 from clussvc.compat.stored_reasons import BECOMING_PARALLEL, STARTED_ON_NODE
 from clussvc.constraints.availability import Availability, availability
@@ -47,6 +46,7 @@ from clussvc.global_update.updates import (
     SetPreferredOwners,
 )
 from clussvc.model.config import Config, Group, Move, Resource
+from clussvc.model.hot_values import replace
 from clussvc.model.messages import Listed, Message
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import GROUP_PROPERTIES, StoredValue, common_changes, display_value, private_changes

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from typing import Any
 
 from clussvc.constraints.capacity import amounts_problem
 from clussvc.constraints.conditions import condition_problem
 from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, FOLLOWS, KINDS, dependents, named
 from clussvc.model.config import Config, Group, Node
+from clussvc.model.hot_values import replace
 from clussvc.model.ids import GroupId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report, bad_property

@@ -7,7 +7,14 @@ from typing import Final
 from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.global_update.apply.entry import config_after
-from clussvc.global_update.updates import RemovePossibleOwner, StopNode, Update, flattened
+from clussvc.global_update.updates import (
+    RemovePossibleOwner,
+    SetGroupProperties,
+    SetResourceProperties,
+    StopNode,
+    Update,
+    flattened,
+)
 from clussvc.groups.impact.forecast import is_running
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.reporting.what_if import Changed, project
@@ -48,8 +55,19 @@ def _may_stop_groups(config: Config, update: Update, now_ms: int) -> bool:
     """Return False for the many changes that need no simulation, which is slow in a large cluster."""
     if any(isinstance(part, RemovePossibleOwner | StopNode) for part in flattened(update)):
         return True
+    if _sets_only_private(update) and not _has_constraints(config):
+        return False
     after = config_after(config, update, NodeId(0), now_ms)
-    if not any(needs_permission(after, group) for group in after.groups.values()):
+    if not _has_constraints(after):
         return False
     in_transit = any(group.move is not None or group.waiting for group in after.groups.values())
     return in_transit or bool(plan(after, now_ms=now_ms, max_decisions=1).updates)
+
+
+def _sets_only_private(update: Update) -> bool:
+    """Return whether the update only sets private properties, which give no group a constraint."""
+    return isinstance(update, SetGroupProperties | SetResourceProperties) and not update.common
+
+
+def _has_constraints(config: Config) -> bool:
+    return any(needs_permission(config, group) for group in config.groups.values())
