@@ -113,6 +113,10 @@ _ROUTINE_EVENTS = Tick, HeartbeatsReceived
 _LEASED_PHASES = NodePhase.MEMBER, NodePhase.ASKING, NodePhase.STOPPING
 
 
+def _only_commands(actions: Iterable[Action]) -> bool:
+    return all(isinstance(action, Propose | Reply) for action in actions)
+
+
 class NodeCore:
     """The decisions of one node.
 
@@ -169,12 +173,16 @@ class NodeCore:
 
     # --- the interface ----------------------------------------------------------------------------------------------
 
-    def handle(self, event: Event, *, now_ms: int, wall_ms: int, more: bool = False) -> tuple[Action, ...]:
+    def handle(
+        self, event: Event, *, now_ms: int, wall_ms: int, more: bool = False, tick_follows: bool = False
+    ) -> tuple[Action, ...]:
         """Handle one event and return the actions to perform.
 
         ``now_ms`` is the node's boot-time clock and must never decrease. ``wall_ms`` is only for display and histories.
 
         ``more`` promises that another event follows at once. Planning and all actions are then left to that call.
+        ``tick_follows`` promises a Tick within milliseconds. If the event only proposes or answers commands, planning
+        is left to that Tick.
         """
         context, admission = self._context, self._context.admission
         assert now_ms >= context.now_ms, (now_ms, context.now_ms)
@@ -203,7 +211,8 @@ class NodeCore:
         self._check_membership()
         if more and admission.phase is NodePhase.MEMBER:
             return ()
-        self._advance()
+        if not (tick_follows and admission.phase is NodePhase.MEMBER and _only_commands(context.actions)):
+            self._advance()
         actions, context.actions = context.actions, []
         return tuple(actions)
 
@@ -265,6 +274,11 @@ class NodeCore:
     def is_coordinator(self) -> bool:
         """Whether this node is the leader of the replicated log."""
         return self._context.leader.node == self._context.node
+
+    @property
+    def has_open_commands(self) -> bool:
+        """Whether a command has been proposed and not answered yet."""
+        return bool(self._context.proposals.commands)
 
     @property
     def quorum_until_ms(self) -> int:

@@ -75,12 +75,13 @@ LINES_PER_TURN_MAX = 32
 and the lease cannot wait for them.
 """
 
-LINES_GAP_MS = 20
+LINES_GAP_MS = 50
 """Minimum gap between two batches of such records. In a burst of updates, batches cost less than single lines."""
 
 BURST_GAP_MS = 10
-"""After an administrator's change on another node, further ones are collected for this long and read in one turn. All
-other events, including the cluster's own decisions, are read at once.
+"""After an administrator's change, the core plans for further ones only once in this time. Those of other nodes are
+collected meanwhile, and those of this node are only proposed and answered. All other events, including the cluster's
+own decisions, are read and acted on at once.
 """
 
 MERGE_MS = 4
@@ -329,6 +330,9 @@ class Runtime:
         self._log_record = log_record
         self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._lines_due_ms = self._burst_until_ms = 0
+        self._has_open_commands = False
+        self._plan_due_ms = 0
+        """Until when the events that are being handled need no planning."""
         self._merging_since_ms: int | None = None
         self._tracing = Tracing()
         self._handlers: dict[type[Action], Callable[[Any], None]] = {}
@@ -339,7 +343,7 @@ class Runtime:
         self._view_due_ms: int | None = None
         """The time of the last turn, if no view has been taken since."""
         self._node = self._last_view.node
-        self._acted_index = core.index
+        self._acted_index = self._followed_index = core.index
         self._quorum_until_ms = 0
         self._applied = threading.Condition()
         self._replies: dict[RequestId, _PendingReply] = {}
@@ -381,23 +385,36 @@ class Runtime:
         now_ms = self._clock.now_ms()
         wake_ms = min(due_ms, self._lines_due_ms) if self._unlogged else due_ms
         in_burst = now_ms < self._burst_until_ms
-        if in_burst:
+        if in_burst or self._plan_due_ms:
             wake_ms = min(wake_ms, self._burst_until_ms)
-        can_wait = self._is_remote_command if in_burst else None
+        self._has_open_commands = in_burst and self._core.has_open_commands
+        can_wait = self._can_wait_in_burst if in_burst else None
         # The end of the lease and of the release budget must not be missed because a time daemon slows the timer.
         is_urgent = 0 != self._quorum_until_ms <= wake_ms
         rate = SLOWEST_RATE if is_urgent and wake_ms - now_ms > 10 else 1
         events = self._inbox.take(timeout_s=max(0, wake_ms - now_ms) * rate / 1000, can_wait=can_wait) or [Tick()]
-        if self._is_remote_command(events[-1]):
-            self._burst_until_ms = self._clock.now_ms() + BURST_GAP_MS
-        self._late_max_ms = max(self._late_max_ms, self._clock.now_ms() - due_ms)
+        now_ms = self._clock.now_ms()
+        self._track_burst(events, now_ms, due_ms)
+        self._late_max_ms = max(self._late_max_ms, now_ms - due_ms)
         return events
 
-    def _is_remote_command(self, event: Event) -> bool:
-        """Return whether the event is an administrator's change whose reply is sent by another node."""
-        if not isinstance(event, Committed):
-            return False
-        return event.proposal.proposer != self._node and event.proposal.author != NOBODY
+    def _track_burst(self, events: list[Event], now_ms: int, due_ms: int) -> None:
+        """Begin or renew a burst, or let planning wait for its end. It never waits beyond the core's deadline."""
+        self._plan_due_ms = 0
+        if now_ms >= self._burst_until_ms:
+            is_change = isinstance(events[-1], Committed) and _is_command(events[-1])
+            if is_change or self._core.index > self._acted_index:
+                self._burst_until_ms = now_ms + BURST_GAP_MS
+        elif all(map(_is_command, events)):
+            self._plan_due_ms = min(self._burst_until_ms, due_ms)
+
+    def _can_wait_in_burst(self, event: Event) -> bool:
+        """Return whether the event is a change that another node answers, or a command that can be proposed together
+        with others when the open ones are committed (group commit). Called by the thread that adds the event.
+        """
+        if isinstance(event, CommandArrived):
+            return self._has_open_commands and _is_command(event)
+        return isinstance(event, Committed) and event.proposal.proposer != self._node and _is_command(event)
 
     def _between_turns(self) -> None:
         """Hook that is called when all actions of the core have been performed."""
@@ -411,29 +428,38 @@ class Runtime:
         since_ms = self._merging_since_ms if self._merging_since_ms is not None else started_ms
         more = more and isinstance(event, Committed | CommandArrived) and started_ms - since_ms < MERGE_MS
         self._merging_since_ms = since_ms if more else None
+        tick_follows = started_ms < self._plan_due_ms and _is_command(event)
         with self._turning:
-            actions = self._core.handle(event, now_ms=started_ms, wall_ms=self._clock.wall_ms(), more=more)
+            wall_ms = self._clock.wall_ms()
+            actions = self._core.handle(event, now_ms=started_ms, wall_ms=wall_ms, more=more, tick_follows=tick_follows)
             self._view_due_ms = started_ms
         self._quorum_until_ms = self._core.quorum_until_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
             self._handle_applied(event)
-        if self._core.index > self._acted_index and (actions or not more):
-            assert self._core.config is not None
-            self._follow_config(self._core.config)
-            self._acted_index = self._core.index
-            with self._applied:
-                self._applied.notify_all()
+        if actions or not more:
+            self._publish_index(has_acted=not tick_follows)
         self._tracing.trace_turn(self._core.config, event, actions)
         for action in actions:
             if isinstance(action, LogRecord | FenceSelf):
                 # The records of the log entry are the cause, so they come first.
                 self._log_some(LINES_PER_TURN_MAX)
             self._handlers[type(action)](action)
-        if self._unlogged and started_ms >= self._lines_due_ms and not more:
+        if self._unlogged and started_ms >= self._lines_due_ms and not (more or tick_follows):
             self._log_some(LINES_PER_TURN_MAX)
             self._lines_due_ms = started_ms + (0 if self._unlogged else LINES_GAP_MS)
         if self._clock.now_ms() - since_ms >= SLOW_TURN_MS:
             self._writer.yield_to_core()
+
+    def _publish_index(self, *, has_acted: bool) -> None:
+        """Pass a new configuration to the components, and wake its readers once the core has acted on it."""
+        index, config = self._core.index, self._core.config
+        if index > self._followed_index and config is not None:
+            self._followed_index = index
+            self._follow_config(config)
+        if index > self._acted_index and has_acted:
+            self._acted_index = index
+            with self._applied:
+                self._applied.notify_all()
 
     def _log_some(self, most: int) -> None:
         for _ in range(min(most, len(self._unlogged))):
@@ -588,6 +614,13 @@ class Runtime:
     def stop_service(self) -> None:
         """Begin a clean stop."""
         self._inbox.put(StopRequested())
+
+
+def _is_command(event: Event) -> bool:
+    """Return whether the event is an administrator's change, or its log entry."""
+    if isinstance(event, CommandArrived):
+        return event.author != NOBODY
+    return isinstance(event, Committed) and event.proposal.author != NOBODY
 
 
 class _PendingReply:

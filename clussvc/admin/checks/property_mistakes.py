@@ -6,13 +6,13 @@ Before a change is proposed, a value that is certainly wrong is refused, and a d
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import Any
 
 from clussvc.admin.checks.sites import site_refusal
 from clussvc.global_update import updates
 from clussvc.global_update.updates import flattened
 from clussvc.model.config import Config, Resource
+from clussvc.model.hot_values import replace
 from clussvc.model.properties import common_changes, kind_of, private_changes
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.resource_type import complete_private

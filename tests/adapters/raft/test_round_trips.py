@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.consensus.raft import wire
-from clussvc.consensus.raft.protocol.commit_delay import BURST_COMMITS, DELAY_S
+from clussvc.consensus.raft.protocol.commit_delay import ANNOUNCE_GAP_S, BURST_COMMITS, DELAY_S
 from clussvc.consensus.raft.values import OutcomeKind
 from tests.adapters.raft.conftest import MakeWorld
 
@@ -55,6 +55,26 @@ def test_in_a_burst_the_next_entry_carries_the_news_of_the_commit(make_world: Ma
 
     assert sent == [1] * 10 + [0] * 2
     assert all(b"4" in world.history(node) for node in world.machines)
+
+
+def test_in_a_burst_the_followers_apply_several_entries_at_once(make_world: MakeWorld) -> None:
+    """They never lag for long, and a follower's own command is not delayed."""
+    world = make_world(3)
+    world.network.delay_s = (0.0001, 0.0001)
+    leader = world.lead()
+    follower = next(node for node in world.machines if node != leader)
+    lags = []
+    for number in range(3 * BURST_COMMITS):
+        world.commit(leader, b"%d" % number)
+        world.run(ANNOUNCE_GAP_S / 5)
+        lags.append(len(world.history(leader)) - len(world.history(follower)))
+
+    assert max(lags[: BURST_COMMITS // 2]) == 0
+    assert 3 <= max(lags) <= 6
+
+    world.propose(follower, b"forwarded")
+    world.run(DELAY_S / 5)
+    assert b"forwarded" in world.history(follower)
 
 
 @pytest.mark.parametrize("operations", [0, 1], ids=["write", "sync"])

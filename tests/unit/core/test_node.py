@@ -6,6 +6,8 @@ The simulator checks the invariants of whole clusters. These tests cover corner 
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
+from unittest import mock
 
 import pytest
 
@@ -56,6 +58,7 @@ from clussvc.global_update.updates import (
     MoveGroup,
     NodeDown,
     NodeUp,
+    OfflineResource,
     OnlineResource,
     PauseNode,
     Proposal,
@@ -775,6 +778,28 @@ def test_queued_commands_are_proposed_together_in_order(bench: NodeHarness) -> N
 
     assert not bench.core.handle(first, now_ms=bench.now_ms, wall_ms=WALL_MS, more=True)
     assert [each.proposal.request for each in bench.handle(second) if isinstance(each, Propose)] == ["a", "b"]
+
+
+def test_before_a_promised_tick_commands_are_only_proposed_and_answered(bench: NodeHarness) -> None:
+    bench.online()
+    request, update = RequestId("a"), OfflineResource(resource=APP)
+    with mock.patch.object(bench.core, "handle", partial(bench.core.handle, tick_follows=True)):
+        actions = bench.handle(CommandArrived(request=request, update=update))
+        assert bench.core.has_open_commands
+        actions += bench.commit(update, request=request)
+
+    assert [type(action) for action in actions] == [Propose, Reply]
+    assert not bench.core.has_open_commands
+    assert any(isinstance(action, CommandMonitor) for action in bench.handle(Tick()))
+
+
+def test_the_loss_of_the_lease_does_not_wait_for_a_promised_tick(bench: NodeHarness) -> None:
+    bench.online()
+    command = CommandArrived(request=RequestId("a"), update=PauseNode(node=N2))
+    actions = bench.core.handle(command, now_ms=bench.core.quorum_until_ms + 1, wall_ms=WALL_MS, tick_follows=True)
+
+    assert phase(bench) is not NodePhase.MEMBER
+    assert any(isinstance(action, CommandMonitor) for action in actions)
 
 
 def test_states_are_reported_once_and_again_when_the_report_got_lost(bench: NodeHarness) -> None:

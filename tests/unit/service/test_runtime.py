@@ -25,6 +25,7 @@ from tests.waiting import wait_until
 
 CONFIG = Config(cluster=ClusterId("c"), name="T")
 VIEW = SimpleNamespace(node=NodeId(1))
+ROOT = Author(who="root")
 
 
 def entry(cursor: int) -> HistoryEntry:
@@ -324,7 +325,7 @@ def test_only_further_commands_of_other_nodes_wait_for_the_end_of_a_burst() -> N
 
     remote = committed(2, Author(who="root"))
     inbox, clock = mock.Mock(**{"take.return_value": [remote]}), mock.Mock(**{"now_ms.return_value": 0})
-    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=100, view=lambda _: VIEW)
+    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=100, has_open_commands=False, view=lambda _: VIEW)
     with mock.patch.object(runtime, "HistoryWriter"):
         loop = Runtime(core=core, inbox=inbox, clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple)
     loop._next_events()
@@ -335,3 +336,71 @@ def test_only_further_commands_of_other_nodes_wait_for_the_end_of_a_burst() -> N
     assert second["timeout_s"] == runtime.BURST_GAP_MS / 1000
     events = remote, committed(2, NOBODY), committed(1, Author(who="root")), Tick()
     assert [second["can_wait"](each) for each in events] == [True, False, False, False]
+
+
+def burst_turns(arrivals: list[tuple[int, object]], deadline_ms: int = 1_000) -> list[tuple[int, str, bool]]:
+    """Run the loop on events that arrive at these times. Return each turn's time, event and ``tick_follows``."""
+    clock, turns, waiting = mock.Mock(**{"now_ms.return_value": 0}), [], list(arrivals)
+
+    def take(*, timeout_s, can_wait):
+        wake_ms = clock.now_ms.return_value + round(timeout_s * 1000)
+        at_ms, events = (waiting[0][0], [waiting.pop(0)[1]]) if waiting and waiting[0][0] <= wake_ms else (wake_ms, [])
+        clock.now_ms.return_value = at_ms
+        return events
+
+    def handle(event, *, now_ms, tick_follows, **_):
+        core.index = getattr(event, "index", core.index)
+        if now_ms >= core.deadline_ms:
+            core.deadline_ms = 1_000
+        if now_ms >= 1_000:
+            return [StopService(reason="enough")]
+        turns.append((now_ms, type(event).__name__, tick_follows))
+        return []
+
+    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=deadline_ms, quorum_until_ms=0, has_open_commands=False)
+    core.view, core.handle = lambda _: VIEW, handle
+    inbox = SimpleNamespace(take=take)
+    with mock.patch.object(runtime, "HistoryWriter"), mock.patch.object(runtime, "GcScheduler"):
+        loop = Runtime(core=core, inbox=inbox, clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple)
+        loop.register_handlers({})
+        loop.run()
+    return turns[1:]
+
+
+def own_change(index: int, author: Author = ROOT) -> Committed:
+    proposal = SimpleNamespace(proposer=1, author=author)
+    return Committed(index=index, proposal=proposal, config=CONFIG, refusal=None, records=())
+
+
+def test_in_a_burst_planning_waits_for_its_end_except_for_the_decisions_of_the_cluster() -> None:
+    command = CommandArrived(request="r", update=SetClusterProperties(), author=ROOT)
+    arrivals = [(1, command), (2, own_change(1)), (3, command), (4, own_change(2, NOBODY)), (5, own_change(3))]
+
+    assert burst_turns(arrivals)[:6] == [
+        (1, "CommandArrived", False),
+        (2, "Committed", False),
+        (3, "CommandArrived", True),
+        (4, "Committed", False),
+        (5, "Committed", True),
+        (2 + runtime.BURST_GAP_MS, "Tick", False),
+    ]
+
+
+def test_planning_never_waits_beyond_the_deadline_of_the_core() -> None:
+    turns = burst_turns([(1, own_change(1)), (2, own_change(2)), (3, own_change(3))], deadline_ms=3)
+
+    assert turns[1:3] == [(2, "Committed", True), (3, "Committed", False)]
+
+
+@pytest.mark.parametrize("has_open_commands", [False, True])
+def test_in_a_burst_a_command_waits_only_for_the_commit_of_open_ones(has_open_commands: bool) -> None:
+    inbox, clock = mock.Mock(**{"take.return_value": [own_change(1)]}), mock.Mock(**{"now_ms.return_value": 0})
+    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=100, has_open_commands=has_open_commands)
+    core.view = lambda _: VIEW
+    with mock.patch.object(runtime, "HistoryWriter"):
+        loop = Runtime(core=core, inbox=inbox, clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple)
+    loop._next_events()
+    loop._next_events()
+
+    command = CommandArrived(request="r", update=SetClusterProperties(), author=ROOT)
+    assert inbox.take.call_args.kwargs["can_wait"](command) == has_open_commands

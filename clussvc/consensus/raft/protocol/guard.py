@@ -31,6 +31,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Any
 
+import msgspec
 from pysyncobj.transport import Transport
 
 from clussvc.consensus.raft import wire
@@ -416,8 +417,18 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             self._elections.cancel()
 
     def _send_queued(self) -> None:
+        # A follower that is sent the outcome of its command must apply it at once.
+        may_lag = self._link.role == LEADER and self._link.only_appends_queued
         for peer, message in merged(self._link.take_outbox()):
-            self._send_frame(peer, wire.encode(message))
+            self._send_frame(peer, wire.encode(self._with_delayed_commit(message) if may_lag else message))
+
+    def _with_delayed_commit(self, message: wire.Message) -> wire.Message:
+        """Return an append with the commit index of :meth:`CommitDelay.announced`, if it has uncommitted entries."""
+        assert isinstance(message, wire.Append)
+        if not message.entries or message.entries[-1][1] <= self._link.committed:
+            return message
+        commit = min(message.commit, self._commit_delay.announced(self._stepped_s))
+        return msgspec.structs.replace(message, commit=commit)
 
     def queue_message(self, peer: int, message: wire.Message) -> None:
         """Queue a message that does not come from the library."""
