@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks import bulk, hiccups, idle, nlb, postgresql_replicas
-from benchmarks import filter as packet_filter
 from benchmarks.applications import __main__ as applications
 from benchmarks.faults import __main__ as fault_matrix
 from benchmarks.mariadb import comparisons
@@ -85,10 +84,6 @@ def idle_node(rounds: int) -> Iterator[Row]:
 
 def lost_host(rounds: int) -> Iterator[Row]:
     yield from nlb.measure(Namespace(profile=AUTO, rounds=rounds, faults=["crash"], seed=SEED))
-
-
-def receive_path(rounds: int) -> Iterator[Row]:
-    yield from packet_filter.path(rounds)
 
 
 def planner(rounds: int) -> Iterator[Row]:

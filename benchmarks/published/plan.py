@@ -51,14 +51,14 @@ PLAN: Final[tuple[Stage, ...]] = (
     [_web("witness", 50, "clussvc-witness", "crash")],
     [_postgresql("postgresql", 110, "auto", "crash move", POSTGRESQL)],
     [Part("updates", 35, measurements.updates, ROUNDS)],
-    [
+    [  # In this order, few of the web clients, which need the most processor time, run at once.
         _partial("partial-pacemaker", 330, "pacemaker", WEB_FAULTS, PACEMAKER),
         _postgresql("patroni-crash", 260, "patroni", "crash", PATRONI),
         _partial("partial-patroni", 240, "patroni", DATABASE_FAULTS, PATRONI),
-        _partial("partial-keepalived", 190, "keepalived", WEB_FAULTS, KEEPALIVED),
-        _mariadb("mariadb-pacemaker", 220, "pacemaker", "crash", PACEMAKER, rounds=3),
-        _web("pacemaker-qdevice", 160, "pacemaker-qdevice", "crash", QDEVICE),
         _web("pacemaker-crash", 140, "pacemaker-default", "crash", PACEMAKER),
+        _mariadb("mariadb-pacemaker", 220, "pacemaker", "crash", PACEMAKER, rounds=3),
+        _partial("partial-keepalived", 190, "keepalived", WEB_FAULTS, KEEPALIVED),
+        _web("pacemaker-qdevice", 160, "pacemaker-qdevice", "crash", QDEVICE),
         _web("keepalived-crash", 45, "keepalived-1", "crash", KEEPALIVED),
     ],
     [
@@ -83,7 +83,6 @@ PLAN: Final[tuple[Stage, ...]] = (
     [_web("pacemaker-tuned", 70, "pacemaker-tuned", "crash", PACEMAKER)],
     [Part("stalls", 70, measurements.stalls, 4, {"subject": "clussvc"})],
     [Part("lost-host", 40, measurements.lost_host, 3)],
-    [Part("packet-filter", 10, measurements.receive_path, 15)],
     [Part("planner", 20, measurements.planner, 3)],
     [Part("many-resources", 25, measurements.many_resources, 1)],
     [_web("quorum-disk", 35, "clussvc-disk", "crash", ("tgtd",), rounds=3)],

@@ -83,7 +83,7 @@ def summary(results: Results) -> str:
     def worst(product: str, faults: Sequence[str]) -> str:
         rows = _rows(results, *PARTIAL_PARTS[product])
         tried = len({row["fault"] for row in rows})
-        return _worst(rows, " s") + (f" (only {tried} faults)" if tried < len(faults) else "") if rows else NOT_MEASURED
+        return _worst(rows, " s") + (f" (n = {tried})" if tried < len(faults) else "") if rows else NOT_MEASURED
 
     lines = [
         ["Web service: node crash", median("web"), median("pacemaker-crash"), median("keepalived-crash")],
@@ -270,15 +270,6 @@ def lost_host(results: Results) -> str:
     )
 
 
-def packet_filter(results: Results) -> str:
-    lines = []
-    for label, way in (("None", "no filter"), ("clussvc", "this filter"), ("`xt_cluster`", "xt_cluster")):
-        times_ns = {row["case"]: row["ns"] for row in _rows(results, "packet-filter", way=way)}
-        medians = [f"{statistics.median(times_ns[case]):.0f}" for case in ("own", "another's") if case in times_ns]
-        lines.append([label, len(times_ns["own"]), *medians] if times_ns else [label, NOT_MEASURED])
-    return _table(("Filter", "n", "Accepted frame, median ns", "Dropped frame, median ns"), lines)
-
-
 def updates(results: Results) -> str:
     lines = []
     for clients in (1, 16):
@@ -339,7 +330,7 @@ RENDERERS: Final[dict[str, Callable[[Results], str]]] = {
     renderer.__name__.replace("_", " "): renderer
     for renderer in (
         *(summary, conditions, crashes, moves, databases, crash_ratios, partial_faults, stalls, deployments),
-        *(lost_host, packet_filter, updates, idle_node, many_resources, planner),
+        *(lost_host, updates, idle_node, many_resources, planner),
     )
 }
 

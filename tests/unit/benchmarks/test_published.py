@@ -113,7 +113,7 @@ def test_a_fault_that_never_ended_has_no_time_and_no_flaw_is_hidden():
         "partial-keepalived": measured(trial, trial | {"fault": "loss", "served": False}),
     }
 
-    cells = "| 2.00 s, two servers (only 1 faults) | not measured | not restored (only 2 faults) |"
+    cells = "| 2.00 s, two servers (n = 1) | not measured | not restored (n = 2) |"
     assert cells in tables.summary(parts)
 
 
