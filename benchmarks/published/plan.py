@@ -22,7 +22,7 @@ KEEPALIVED: Final = ("keepalived",)
 POSTGRESQL: Final = ("psql",)
 PATRONI: Final = ("patroni", "etcd", "psql")
 MARIADB: Final = ("mariadbd", "mariadb-backup")
-MACHINES: Final = ("systemd-nspawn", "dpkg-scanpackages", "psql")
+MACHINES: Final = ("systemd-nspawn", "dpkg-scanpackages", "psql", "gunicorn")
 
 
 def _web(name: str, expected_s: int, contender: str, faults: str, programs=(), rounds: int = ROUNDS) -> Part:

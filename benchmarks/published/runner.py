@@ -82,7 +82,8 @@ def expected_s(stage: Stage) -> float:
 
 def missing_programs(part: Part) -> list[str]:
     """Return the programs that a part needs and that are not installed."""
-    return [program for program in part.programs if shutil.which(program) is None]
+    path = os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()])
+    return [program for program in part.programs if shutil.which(program, path=path) is None]
 
 
 @functools.cache
@@ -102,7 +103,7 @@ class _Job:
         self.deadline_s = min(deadline_s, self.started_s + part.limit_s)
         self.log = directory / f"{part.name}.log"
         self._scratch = Path(tempfile.mkdtemp(prefix="bench-"))
-        self._scratch.chmod(0o755)  # Servers run as other users.
+        self._scratch.chmod(0o1777)  # Like /tmp: servers that run as other users write there.
         self._rows = self._scratch / "rows"
         self._rows.touch()
         arguments = json.dumps({"rounds": part.rounds, **part.arguments})
