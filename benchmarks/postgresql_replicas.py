@@ -3,8 +3,8 @@
 ``python -m benchmarks.postgresql_replicas [--contenders auto,lan,patroni,patroni-tuned] [--faults crash,move]`` runs a
 primary and two replicas in the lab, under pgbench and a client that commits a hundred numbers a second. The outage is
 the longest gap between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``), all replicas
-are in sync and a random delay passes. Afterwards every acknowledged number is verified. All contenders have the default
-WAL segments of 16 MB.
+are in sync and a random delay passes. Afterwards every acknowledged number is verified. ``auto`` stands for the default
+settings, which include the template's WAL segments of 4 MB. All other contenders have segments of 16 MB.
 
 With ``--archive``, every contender archives WAL with the same pgBackRest configuration, and the archive is checked for
 gaps at the end. The contenders then default to ``lan,patroni-tuned``. Each median outage of clussvc is also printed as
@@ -63,6 +63,7 @@ def running(contender: str, *, small_disks: bool = False, archive: Archive | Non
         else:
             database = Database(lab, small_disks=small_disks)
             database.cluster.form(contender)
+        if contender not in (*PEERS, AUTO):
             # The cluster's own initdb would choose smaller WAL segments than Patroni's.
             lab[1].run("chown", "postgres", MOUNT_POINT)
             as_postgres(lab[1], f"{PROGRAMS}/initdb", "--locale=C.UTF-8", f"{MOUNT_POINT}/data")

@@ -107,8 +107,9 @@ def summary(results: Results) -> str:
     ]
     table = _table(("Outage with default settings", "clussvc", "Pacemaker", "keepalived", "Patroni"), lines)
     note = (
-        f"Times are medians of {ROUNDS} rounds on three nodes, unless stated otherwise. Empty cells were not compared."
-        f" {_origin(results)}"
+        f"Times are medians of {ROUNDS} rounds on three nodes, unless stated otherwise. Each partial fault was tried"
+        " once, and twice on clussvc's web service. Except in the second and third row, clussvc had the timing that it"
+        f" reaches after five quiet minutes. Empty cells were not compared. {_origin(results)}"
     )
     return f"{table}\n\n{_paragraph(note)}"
 
