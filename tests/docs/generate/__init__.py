@@ -10,13 +10,14 @@ import functools
 import re
 from collections.abc import Callable
 
-from tests.docs.generate import api, commands, configuration, diagnostics, service, windows_syntax
+from tests.docs.generate import api, commands, configuration, diagnostics, importers, service, windows_syntax
 
 PARTS: dict[str, Callable[[], str]] = {
     **api.PARTS,
     **commands.PARTS,
     **configuration.PARTS,
     **diagnostics.PARTS,
+    **importers.PARTS,
     **service.PARTS,
     **windows_syntax.PARTS,
 }
