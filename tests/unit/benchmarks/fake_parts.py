@@ -28,3 +28,10 @@ def hangs(rounds):
 def edits(rounds, path):
     Path(path).write_text("changed")
     yield {"fault": "crash", "outage_s": 0.5}
+
+
+def meets(rounds, own, other):
+    Path(own).touch()
+    while not Path(other).exists():
+        time.sleep(0.01)
+    yield {"fault": "crash", "outage_s": 0.5}

@@ -90,6 +90,17 @@ def test_a_part_has_a_time_limit_and_so_has_the_run(root, monkeypatch):
     assert "old figures" in (root / "README.md").read_text()
 
 
+def test_the_parts_of_a_stage_run_side_by_side(root, tmp_path):
+    left, right = str(tmp_path / "left"), str(tmp_path / "right")
+    stage = [
+        Part("pacemaker-crash", 1, fake_parts.meets, 1, {"own": left, "other": right}),
+        Part("keepalived-crash", 1, fake_parts.meets, 1, {"own": right, "other": left}),
+    ]
+
+    assert 0 == main([], root, [stage])
+    assert [False, False] == [result.alone for result in saved(root).values()]
+
+
 def test_a_tree_that_changes_is_not_measured(root, capsys):
     plan = [[Part("web", 1, fake_parts.edits, 5, {"path": str(root / "new.py")})]]
 
