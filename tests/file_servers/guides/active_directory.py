@@ -1,6 +1,5 @@
 """The guide to a file server in a domain."""
 
-from tests.cluster.timing import LONG_LEASE
 from tests.guides.catalog import DISK_NEEDS, Guide, run
 from tests.lab.domain_controller import PASSWORD, new_domain_lab
 
@@ -8,7 +7,7 @@ GUIDES = (
     Guide(
         page="how-to/active-directory.md",
         needs=(*DISK_NEEDS, "smbd", "smbclient", "samba", "winbindd", "kinit", "nsupdate"),
-        setup=new_domain_lab(f"--nodes 2 --cluster {LONG_LEASE}")
+        setup=new_domain_lab("--nodes 2 --cluster vm")
         + run("NODE1", "truncate -s 64M /srv/shared/domain-disk", "mkdir /srv/shared/witness")
         # The shared directory of the lab is on a local file system, which is refused as a witness without --force.
         + run("NODE1 wait", "cluster quorum set-witness /srv/shared/witness --force"),
