@@ -67,7 +67,7 @@ class Session:
     """The user said how long to wait: ``timeout_s``, or without limit if that is None."""
     timeout_s: float | None = None
     whatif: bool = False
-    """Changes are only collected, not made."""
+    """This is a dry run: changes are only collected, not made."""
     on_risk: Literal["warn", "refuse", "proceed"] = "warn"
     """What a risky change does. ``warn`` asks at a terminal, and otherwise warns on standard error and goes on."""
     confirmed: bool = False
@@ -165,7 +165,7 @@ class Session:
         self._needs_confirmation = True
 
     def change(self, change: Change) -> None:
-        """Make a change, or with /whatif collect it."""
+        """Make a change, or in a dry run collect it."""
         if self.whatif:
             self.collected.append(change)
             return
@@ -301,7 +301,7 @@ class Session:
 
     @property
     def cluster(self) -> Cluster:
-        """The port for the code in :mod:`clussvc.operations`."""
+        """The cluster as ``run_job`` and ``waits`` take it."""
         return Cluster(_SessionConnection(self))
 
     def wait(self, poll: Callable[[], WaitState], limit_s: float | None) -> WaitState:

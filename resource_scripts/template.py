@@ -5,7 +5,7 @@ A script is a file of functions. The resource monitor calls them one at a time, 
 
     resource.name                    its name
     resource.properties["Port"]      a private property; resource.Port is the same
-    resource.add_property("Port")    creates one, so that administrators can set it:  cluster res NAME /priv Port=80
+    resource.add_property("Port")    creates one, so that administrators can set it:  cluster resource set NAME Port=80
     resource.log_information(text)   writes to the service log; so do log_warning and log_error
     resource.provider("IP Address")  a dependency, with its .name and its properties, such as .Address
     resource.wait_until(function)    calls it until it returns true, or the pending timeout expires

@@ -216,17 +216,27 @@ class ApiObject:
     def query(
         self, role: Role = Role.READ_ONLY, *, nature: Nature = "read"
     ) -> Callable[[Callable[P, R]], QueryType[P, R]]:
-        """Declare a request that does not change the configuration."""
+        """Declare a request that does not change the configuration.
+
+        Its result consists of JSON types or a ``TypedDict``. Give ``nature="action"`` if it has a side effect or takes
+        a secret.
+        """
         return lambda function: QueryType(self.name, function, role, nature)
 
     def change(self, role: Role, *, risky: bool = False) -> Callable[[Callable[P, None]], ChangeType[P]]:
-        """Declare a change. On the wire, a request id precedes its arguments."""
+        """Declare a change. On the wire, a request id precedes its arguments.
+
+        Its handler has ``@makes(REQUEST)``, and returns ``self.batch_of([CHANGE, ...])``.
+        """
         return lambda function: ChangeType(self.name, function, role, risky=risky)
 
     def operation(
         self, role: Role, module: str, *, secret: tuple[str, ...] = (), transient: tuple[str, ...] = ()
     ) -> Callable[[Callable[P, object]], StartType[P]]:
-        """Declare the start of an operation. It takes a request id like a change, and only JSON types as arguments."""
+        """Declare the start of an operation. It takes a request id like a change, and only JSON types as arguments.
+
+        It needs no handler. ``module`` has its ``KINDS``, and ``secret`` names the arguments to hide.
+        """
         return lambda function: StartType(self.name, function, role, module, secret, transient)
 
 

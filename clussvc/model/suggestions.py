@@ -100,7 +100,11 @@ class Advice(str):
 
 
 def advice(intro: str, words: str, options: Mapping[str, str | bool] | None = None, /, **arguments: str) -> str:
-    """Return an Advice: the intro and a Linux-style command, whose arguments have their declared names."""
+    """Return a remedy that consists of the intro and a command, which the console offers to run.
+
+    ``words`` is any command of ``cluster --help``. ``options`` maps names without dashes to a text or True. The
+    keywords are the command's arguments in their order, named as in its help but in lower case.
+    """
     typed = [*words.split(), *arguments.values()]
     for name, value in (options or {}).items():
         typed += [f"--{name}", value] if isinstance(value, str) else [f"--{name}"]

@@ -15,7 +15,10 @@ FAILURE_CONFIRMED_S: Final = 1.5
 
 
 class Failed(Exception):
-    """A request was refused, or a plan, step or command cannot go on. ``status`` is the Win32 status for the user."""
+    """A request was refused, or a plan, step or command cannot go on.
+
+    ``status`` is the Win32 error number for the user, such as 87 for a bad argument.
+    """
 
     def __init__(self, status: int, message: str, code: str = "failed") -> None:
         super().__init__(message)

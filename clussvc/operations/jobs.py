@@ -42,7 +42,11 @@ def only_reads(name: str) -> bool:
 
 
 def run_job(cluster: Cluster, resource: str, name: str, *, node: str = "", **arguments: object) -> Any:
-    """Return the result of a job of the caller's package, on a node or else on its owner. Raises Failed."""
+    """Return the result of a job of the caller's package, on a node or else on its owner. Raises Failed.
+
+    ``cluster`` is ``session.cluster`` in a command, ``self.cluster`` in a handler, and the first argument of a plan or
+    step. Further keywords are the arguments of the job.
+    """
     node = node or cluster.call(api.resource.status(resource))[0]["node"]
     if not node:
         raise Failed(5023, f"Resource {resource!r} has no single owner. Name a node.", "not-online")

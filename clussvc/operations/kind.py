@@ -75,7 +75,10 @@ class Planner(Cluster):
 
 
 class Kind:
-    """A kind of operation. ``clean_up`` reverts temporary changes. It runs last, however the operation ends."""
+    """A kind of operation: its request, the function that makes its plan, and all steps that a plan may use.
+
+    ``clean_up(run)`` reverts temporary changes. It runs last, however the operation ends.
+    """
 
     def __init__(
         self,

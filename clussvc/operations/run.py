@@ -38,7 +38,10 @@ class Driver(Connection, Protocol):
 
 
 class Run(Cluster):
-    """A running operation. Every method may raise Cancelled or Interrupted."""
+    """A running operation, which sends requests with the role of its author.
+
+    ``arguments`` has the arguments of its request by name. Every method may raise Cancelled or Interrupted.
+    """
 
     def __init__(self, driver: Driver, arguments: Plain, redactor: Redactor) -> None:
         super().__init__(driver)

@@ -29,7 +29,11 @@ def require(outcome: Outcome, remedy: str, code: str) -> None:
 
 
 def wait_for(cluster: Cluster, goal: str, names: Sequence[str], limit_s: float | None) -> Outcome:
-    """Wait until the objects have reached a goal of ``Cluster.progress``, such as ``group online``, or have failed."""
+    """Wait until the objects have reached a goal of ``Cluster.progress``, such as ``group online``, or have failed.
+
+    The goals are ``group online``, ``group offline``, ``group move``, ``resource online``, ``resource offline``,
+    ``resource reload``, ``node pause``, ``node drain`` and ``node stop``.
+    """
     until_s = math.inf if limit_s is None else cluster.now_s() + limit_s
     while True:
         wait_s = max(0.0, min(ROUND_S, until_s - cluster.now_s()))

@@ -16,6 +16,7 @@ class Cell(NamedTuple):
     text: object
     detail: str = ""
     tone: Tone = ""
+    """``good``, ``warn``, ``bad``, ``info`` or ``idle``."""
 
 
 class Card(NamedTuple):

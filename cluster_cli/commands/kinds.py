@@ -137,6 +137,8 @@ FILE: Final = LocalFile("file")
 LOCATION: Final = Word("file")
 """A path or URL that is only passed to the service."""
 TEXT: Final = Word("text")
+PORT: Final = Number("port", 1, 65_535)
+"""A TCP or UDP port, for the commands of plug-ins."""
 PROPERTY: Final = Word("property")
 TIME: Final = Time("time")
 SETTING: Final = Setting("name=value")

@@ -78,13 +78,13 @@ def edit(path, old, new):
 
 
 def test_the_commands_of_the_page_work(cluster, journal):
-    counted, trimmed, trimmed_again = COMMANDS[2:]
+    counted, trimmed = COMMANDS[2:]
 
     assert cluster.command(counted).output == "4 lines\n"
     assert "would have these steps" in cluster.command(f"{trimmed} --dry-run").output
     assert "Trimmed." in cluster.command(trimmed).output
     assert journal.read_text() == "c\nd\n"
-    assert cluster.command(trimmed_again).exit_code == 0
+    assert cluster.command('cluster journal "LOG Journal" /trim /keep:1').exit_code == 0
     assert journal.read_text() == "d\n"
     assert [event for event, *_ in cluster.audited].count("resource-job") == 2
 

@@ -14,7 +14,7 @@ class OperationError(TypedDict):
 
 
 class OperationRow(TypedDict):
-    """One operation. ``number`` is 0 if the client ran it, below functional level 3.
+    """One operation. ``number`` is 0 if the client ran it, as it does for an older cluster.
 
     ``required_role`` may start and cancel it, and ``groups`` are the groups among its locks.
     """

@@ -43,32 +43,39 @@ class PropertyInfo:
     """The declaration of one private property of a type."""
 
     name: str
+    """The case-insensitive name."""
     kind: PropertyKind
+    """``D`` for a number, ``S`` for a string, or ``M`` for a list, which the type gets as a tuple of strings."""
     required: bool = False
     """The resource cannot be brought online without it."""
     default: PropertyValue | None = None
-    """The value used when the property is not set; None if there is no default."""
+    """The value used when the property is not set. Without one, it is then missing from ``resource.properties``."""
     minimum: int = 0
     """Smallest allowed number (kind D only)."""
     maximum: int = DWORD_MAX
-    """Largest allowed number (kind D only)."""
+    """Largest allowed number (kind D only). With 1, the property is a switch that also takes ``yes`` and ``no``."""
     secret: bool = False
-    """The value is a password or key and is never displayed."""
+    """The value is a password or key, and is never shown, logged or exported."""
     doc: str = ""
+    """The description for users."""
 
     # The traits (PROPERTY_TRAITS).
     label: str = ""
     """The caption of its field in the console, if the name is not clear enough."""
     unit: Unit = ""
-    """The unit in which a duration or a size is stored. It can be typed in any other."""
+    """The unit in which a duration or a size is stored: ``ms``, ``s``, ``min``, ``h``, ``d``, ``B``, ``KiB``, ``MiB``,
+    ``GiB`` or ``TiB``. It can be typed in any other.
+    """
     reloadable: bool | None = None
-    """Whether a change applies without a restart. None means ``TypeDeclaration.reloadable``."""
+    """Whether a change applies without a restart. None means the ``reloadable`` of the type."""
     state: State = ""
+    """Why the value is not ordinary configuration; see ``State``."""
     level: int = 0
     """The functional level from which every node knows the property. It is refused below that level."""
     per_node: bool = False
     """It names something that each node has for itself, so ``check_config`` checks a change on every node."""
     syntax: Syntax = ""
+    """How a value is read; see ``Syntax``."""
     item_start: str = ""
     """For a list, a regular expression for the start of an item. Other text after a comma continues the last item."""
     comma_after: str = ""
@@ -96,22 +103,27 @@ class TypeDeclaration:
     """One resource type as administrators see it."""
 
     name: str
+    """The case-insensitive name, which must equal that of the package's entry point."""
     description: str
+    """One sentence for lists of types."""
     private: tuple[PropertyInfo, ...] = ()
+    """The private properties, each a ``PropertyInfo``."""
     looks_alive_interval_ms: int = 5_000
-    """0 means that failures are reported by events alone."""
+    """The interval of ``looks_alive``. 0 means that failures are reported by events alone."""
     is_alive_interval_ms: int = 60_000
+    """The interval of ``is_alive``."""
     required_dependencies: tuple[str, ...] = ()
-    """Type names. A resource must depend on one resource of each."""
+    """Type names or provider kinds. A resource must depend on one resource of each."""
     resource_class: str = "Unknown"
     """The MSCS resource class: Unknown, Storage or Network."""
     extensible: bool = False
-    """Resources may have undeclared private properties. True for scripts."""
+    """Resources may have undeclared private properties, as scripts do. Of these, ``Initialize`` is ``one-shot``."""
     quorum_capable: bool = False
     """The type has the entry points ``arbitrate`` and ``release`` and can be a cluster's quorum (quorum-capable in
     MSCS).
     """
     claims: tuple[ExclusiveClaim, ...] = ()
+    """What only one resource may use, each an ``ExclusiveClaim``."""
     leads: str = ""
     """For a primary resource, the name of the property that identifies the replicated resource in a parallel group. The
     primary resource receives the replica on its own node as if it were a dependency.
@@ -125,14 +137,17 @@ class TypeDeclaration:
 
     # The traits (TYPE_TRAITS).
     api_version: int = 0
-    """The lowest ``clussvc.plugin.API_VERSION`` that the type needs. 0 is the interface of release 0.3.0."""
+    """The lowest ``clussvc.plugin.API_VERSION`` that the type needs. New types use 1. With 0, units are guessed from
+    the descriptions, and ``RUNS_ANY_PROGRAM`` is assumed.
+    """
     capabilities: tuple[Capability, ...] = ()
+    """How the cluster treats its resources, each a ``Capability``."""
     stands_for: str = ""
-    """Another type whose requests this one satisfies as a provider, such as ADDRESS_KIND or DISK_KIND."""
+    """Another type whose requests this one satisfies as a provider, such as ``ADDRESS_KIND`` or ``DISK_KIND``."""
     reloadable: bool = False
     """The default of ``PropertyInfo.reloadable``."""
     fixed_port: int = 0
-    """The TCP port on which it listens, if it has no property ``Port``."""
+    """The TCP port on which it listens, if it has no property ``Port``. No address may use it as its ``ProbePort``."""
 
     def property_named(self, name: str) -> PropertyInfo | None:
         """Find a property by name (case-insensitive)."""

@@ -141,7 +141,9 @@ class HostNeeds:
     """The result of ``host_needs``. Validation warns of each need that a possible owner does not meet."""
 
     ports: tuple[OpenPort, ...] = ()
+    """The ports that the firewall must let through."""
     server: HostServer | None = None
+    """The server program, whose units and AppArmor profiles are checked."""
     units: tuple[str, ...] = ()
     """The systemd units that the resource starts. Nothing else should start or restart them."""
     packages: Mapping[str, str] = field(default_factory=dict)

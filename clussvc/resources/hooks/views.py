@@ -71,7 +71,7 @@ class ClusterView:
         return {node.name.casefold(): node for node in self.nodes}[name.casefold()]
 
     def resource(self, name: str) -> ResourceView | None:
-        """Return the resource with this case-insensitive name."""
+        """Return the resource with this case-insensitive name, or None."""
         resource = self._config.resource_named(name)
         return None if resource is None else ResourceView(self, resource)
 
@@ -87,7 +87,10 @@ class ClusterView:
         return [ResourceView(self, resource) for resource in chosen]
 
     def operations(self, group: str) -> list[Operation]:
-        """Return the recorded operations that lock this group, newest first."""
+        """Return the recorded operations that lock this group, newest first.
+
+        Each has ``number``, ``kind``, ``status`` and ``ended``.
+        """
         from clussvc.model.operations import Lock
 
         return [operation for operation in reversed(self._config.operations) if Lock("group", group) in operation.locks]
@@ -101,7 +104,11 @@ class ClusterView:
 
 
 class ResourceView:
-    """One resource. Two views are equal if they show the same resource, whatever its values."""
+    """A read-only view of one resource, with its ``name``, ``type`` and ``id``, and the ClusterView ``cluster``.
+
+    Of the resources of other packages and of built-in types, only the declared properties that are not secret are
+    visible. Two views are equal if they show the same resource, whatever its values.
+    """
 
     def __init__(self, cluster: ClusterView, resource: Resource) -> None:
         self.cluster = cluster

@@ -35,7 +35,7 @@ class SyncSet:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommitRule:
-    """A commit waits for ``count`` of the ``replicas``, and blocks if they are fewer. As a step, it is to be set."""
+    """A commit waits for ``count`` of the ``replicas``, and blocks if they are fewer. A count of 0 releases it."""
 
     replicas: Names = frozenset()
     count: int = 0

@@ -46,7 +46,7 @@ MODE_PROPERTIES: Final = (
     ),
     *(replace(known, level=3) for known in SITE_AND_LAG_PROPERTIES),
 )
-"""Properties of the primary resource."""
+"""Properties of the primary resource: ``Strict``, ``Asynchronous``, ``SameSiteOnly``, ``MaxLagMB``."""
 
 NODE_PROPERTIES: Final = (
     PropertyInfo(
@@ -59,7 +59,7 @@ NODE_PROPERTIES: Final = (
         name="NeverPromoted", kind="M", doc="Nodes that are not promoted. No commit waits for them.", reloadable=True
     ),
 )
-"""Properties of the replica resource."""
+"""Properties of the replica resource: ``NeverSynchronous`` and ``NeverPromoted``, two lists of nodes."""
 
 
 def mode_problems(values: Mapping[str, PropertyValue]) -> list[str]:

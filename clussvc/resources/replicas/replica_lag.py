@@ -39,7 +39,9 @@ class ReplicaConnection:
     confirmed: int
     """The position up to which the replica has received everything, so that it would have it after a promotion."""
     replayed: int | None = None
-    """The position up to which it has replayed everything, if that is known."""
+    """The position up to which it has replayed everything, if that is known. A replica that is late ranks lower, and
+    causes a warning.
+    """
     acknowledges: bool = True
     """Whether it is connected as an acknowledger. Only for servers that limit their number."""
     applied: int | None = None
@@ -58,7 +60,7 @@ class Observation:
     written: int
     """The primary's position. It includes commits that still wait."""
     replicas: Collection[ReplicaConnection] = ()
-    """The replicas that stream this primary's history now."""
+    """The replicas that stream this primary's history now, without those whose data have diverged."""
     connecting: Collection[str] = ()
     """The nodes whose replicas are connected, but do not count yet."""
     has_rule: bool = True

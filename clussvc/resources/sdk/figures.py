@@ -36,12 +36,16 @@ class Published:
 
 
 def gauge(name: str, help_: str, value: float | None, /, **labels: object) -> Sample | None:
-    """Return a value that rises and falls, or None if it is no finite number. Raises ValueError for an invalid name."""
+    """Return a value that rises and falls, or None if it is no finite number. Raises ValueError for an invalid name.
+
+    Names of metrics and labels consist of ``a-z``, ``0-9`` and ``_``. The labels ``cluster``, ``group``, ``resource``
+    and ``node`` are reserved. A metric whose name clussvc uses itself is left out.
+    """
     return _sample("gauge", name, help_, value, labels)
 
 
 def counter(name: str, help_: str, value: float | None, /, **labels: object) -> Sample | None:
-    """Like ``gauge``, for a value that only rises. Its name ends in ``_total``."""
+    """Like ``gauge``, for a value that only rises. Its name has the form ``NAME_total``."""
     return _sample("counter", name, help_, value, labels)
 
 
@@ -69,7 +73,11 @@ def publish_metrics(resource: Resource, samples: Iterable[Sample | None], *, val
 
 
 def publish_figures(resource: Resource, figures: Figures) -> None:
-    """Replace the figures of a replica, from which status takes its lag. They are valid for 5 s."""
+    """Replace the figures of a replica, from which status takes its lag. They are valid for 5 s.
+
+    The values are integers. ``replay_lag_bytes`` is required, and ``replay_lag_ms``, ``receive_lag_bytes`` and
+    ``receive_lag_ms`` are optional. The column LAG shows the last two.
+    """
     numbers = {
         name: value if isinstance(value, int) else int(float(value))
         for name, value in figures.items()

@@ -65,7 +65,7 @@ class Job:
         environment: Mapping[str, str] | None = None,
         on_line: Callable[[str], None] | None = None,
     ) -> FinishedCommand:
-        """Run a program, until it closes its output and exits."""
+        """Run a program until it closes its output and exits. The result has ``status`` and ``output``."""
         lines: deque[str] = deque(maxlen=OUTPUT_LINES_MAX)
         user = user or self.user
         try:

@@ -107,8 +107,9 @@ class ResourceType(ABC):
 
     stop_during_start: Literal["signal", "offline", "finish"] = "signal"
     """How a planned stop treats an unfinished ``online``, which may change the value as it proceeds. ``signal`` aborts
-    the call and sends SIGTERM to the processes. ``offline`` calls that method in between. ``finish`` waits for the
-    call, up to the pending timeout.
+    the call, sends SIGTERM to the processes, waits for them and calls ``terminate``. ``offline`` also calls that method
+    before the signal, as ``ServerType`` does after its ``start``. ``finish`` waits for the call, up to the pending
+    timeout.
     """
 
     forks_directly: ClassVar[bool] = True
@@ -118,10 +119,12 @@ class ResourceType(ABC):
     """True if ``promote`` and ``demote`` enforce their own timeouts, in place of the primary's pending timeout."""
 
     suspends_first: ClassVar[bool] = False
-    """True if ``suspend`` must run before that of the group's other resources. Addresses go silent first."""
+    """True if ``suspend`` must run before that of the group's other resources. Addresses go silent first. If none of
+    the others has a ``suspend``, they may be frozen already.
+    """
 
     suspension_limits: ClassVar[str] = ""
-    """For the reference: one sentence on when resources of this type cannot be suspended, or why they never can."""
+    """One sentence for ``cluster type show`` on when resources of this type cannot be suspended."""
 
     claimed: ClassVar[Mapping[str, str]] = {}
     """The properties that name something which no other resource may use, each with its kind; see ``claims``."""
@@ -146,10 +149,13 @@ class ResourceType(ABC):
             raise ClusterError("bad-property", "; ".join(problems))
 
     def open(self) -> None:  # noqa: B027 -- optional, unlike the others
-        """Prepare the resource and check what can be checked. Must start nothing, since the group may run elsewhere."""
+        """Prepare the resource and check what can be checked. Must start nothing, since the group may run elsewhere.
+
+        Called when the node learns of the resource, and before each ``online``.
+        """
 
     def close(self) -> None:  # noqa: B027 -- optional, unlike the others
-        """Release what ``open`` acquired."""
+        """Release what ``open`` acquired. Called when the resource is deleted, and before ``open`` is called again."""
 
     def online(self) -> None:  # noqa: B027 -- optional, for a type that only monitors something
         """Start the service, and return when it is ready. ``is_alive`` is called right afterwards."""
@@ -230,20 +236,24 @@ class ResourceType(ABC):
         """
 
     def promotion_obstacle(self) -> str:
-        """Return why this replica must not be promoted now, such as stale data, or "". Called before ``promote``."""
+        """Return why this replica must not be promoted now, or "". Called before ``promote``, unless that is forced."""
         return ""
 
     def promote(self) -> None:
-        """Promote this replica to primary. For types whose ``online`` starts a standby."""
+        """Promote this replica to primary: apply everything received, make it durable, and accept writes."""
         raise ClusterError("cannot-lead", f"the type {self.info.name} cannot be promoted by a Leadership")
 
     def demote(self) -> None:
-        """Demote the primary to a standby, and return only when that is done. On error the resource is terminated."""
+        """Demote the primary to a standby, and return only when it accepts no more writes.
+
+        The replicas should stay connected. After an error the resource is terminated.
+        """
         raise ClusterError("cannot-lead", f"the type {self.info.name} cannot be demoted")
 
     def follow(self, leader: Primary) -> None:  # noqa: B027 -- optional
-        """Replicate from the primary ``leader``. Called after ``online``, when the primary changes, and again after an
-        error.
+        """Replicate from the primary, which runs on the node ``leader.node`` at ``leader.address``.
+
+        Called after ``online``, when the primary changes, and again after an error.
         """
 
     def fitness(self) -> int | None:
@@ -258,7 +268,10 @@ class ResourceType(ABC):
         return False
 
     def replication_position(self) -> str | None:
-        """Return how far this replica's data reach, also after ``demote``. With None, moves are not verified."""
+        """Return how far this replica's data reach, also after ``demote``. With None, moves are not verified.
+
+        The text has up to 400 characters, and only the type interprets it.
+        """
         return None
 
     def has_position(self, position: str) -> bool:
@@ -270,7 +283,10 @@ class ResourceType(ABC):
         return int(own) >= int(position) if own.isdecimal() and position.isdecimal() else own == position
 
     def replication_problem(self) -> str:
-        """Return why this replica does not replicate, or "". Called every few seconds while there is a primary."""
+        """Return why this replica does not replicate, or "". Called every few seconds while there is a primary.
+
+        Status reports the problem, and a move to this node is refused.
+        """
         return ""
 
     def stop_following(self) -> None:  # noqa: B027 -- optional
@@ -313,11 +329,11 @@ class ResourceType(ABC):
 
     @abstractmethod
     def looks_alive(self) -> bool:
-        """Run the quick health check. False triggers ``is_alive`` at once."""
+        """Run the quick health check, by default every 5 s. False triggers ``is_alive`` at once."""
 
     @abstractmethod
     def is_alive(self) -> bool:
-        """Run the thorough health check. False means that the resource has failed."""
+        """Run the thorough health check, by default every 60 s. False means that the resource has failed."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -359,7 +375,10 @@ class ResourceType(ABC):
 
     @classmethod
     def claims(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Return what only this resource may use, each as ``KIND:VALUE``. The default follows ``claimed``."""
+        """Return what only this resource may use, each as ``KIND:VALUE``. The default follows ``claimed``.
+
+        A resource has up to 20 claims.
+        """
         return [f"{kind}:{values[name]}" for name, kind in cls.claimed.items() if values.get(name)]
 
     def data_directories(self) -> Sequence[str]:
@@ -369,12 +388,11 @@ class ResourceType(ABC):
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Run the server's own configuration checker on these values, and return the problems. Any problem refuses the
-        change.
+        """Run the server's own configuration checker on these values, and return the problems that refuse the change.
 
         Called after ``check`` has passed, in a separate process on the owner of the group or on a possible owner. It
         must change nothing outside ``trial.folder``. Raises ClusterError(``cannot-check``) if it cannot check the
-        values.
+        values. After that or an unexpected error, the change is accepted with a note.
         """
         return ()
 
@@ -390,7 +408,7 @@ class ResourceType(ABC):
 
     @classmethod
     def ready_calls_api(cls, values: Mapping[str, PropertyValue]) -> bool:
-        """Return whether ``ready`` waits for a remote service, and so needs more time.
+        """Return whether ``ready`` waits for a remote service, and so needs 12 s instead of 2 s.
 
         The type of a package gets that time for all resources if it defines this method.
         """
@@ -401,7 +419,7 @@ class ResourceType(ABC):
         """Check the prerequisites on this node. Return one sentence for each problem, or raise an error.
 
         Called on nodes that do not run the resource. It may inspect the node (programs, users, free ports) and must
-        change nothing. :func:`clussvc.resources.types.needs.missing` covers most prerequisites.
+        change nothing. The function ``missing`` covers most prerequisites.
         """
         return ()
 
@@ -469,8 +487,9 @@ class ResourceType(ABC):
 
 
 STILL_RUNNING: Final = "still-running"
+"""The error code of a stop after which the service is known to be running."""
 CANNOT_ASK: Final = "cannot-ask"
-"""Error codes for a stop that cannot be confirmed; see the module's docstring."""
+"""The error code of a stop whose result cannot be determined now."""
 
 ADOPTS: Final = "AdoptRunning"
 """The private property that, if 1, makes the cluster adopt a service that is already running."""

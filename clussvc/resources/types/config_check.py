@@ -44,7 +44,12 @@ class TrialProvider:
 
 
 class Trial:
-    """A temporary directory, a way to run commands, and facts about the resource that is being checked."""
+    """A temporary directory, a way to run commands, and facts about the resource that is being checked.
+
+    ``folder`` is the directory. ``name`` and ``node`` are the names of the resource and of this node. ``changed`` names
+    the properties that are being set, and is empty in validation. ``online`` is true if the resource runs on this node,
+    so that its disk is mounted.
+    """
 
     def __init__(self, check: ConfigCheck, folder: Path, limit_s: float = CHECK_TIMEOUT_S) -> None:
         self.name, self.changed, self.online = check.name, check.changed, check.online
@@ -99,6 +104,8 @@ class Trial:
         """Run a command and kill whatever it leaves in its process group.
 
         Raises ClusterError(``cannot-check``) if it cannot be started or does not finish in time.
+
+        The result has ``status`` and ``output``. All commands together have 8 s.
         """
         # A checker that AppArmor confines needs a rule for its output too, so keep that with its other files.
         with tempfile.TemporaryFile(dir=self.folder) as output:

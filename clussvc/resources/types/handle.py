@@ -193,7 +193,10 @@ class Resource(Protocol):
 
     @property
     def may_serve(self) -> bool:
-        """Whether the node holds its lease at this moment and the resource has not been told to stop."""
+        """Whether the node holds its lease at this moment and the resource has not been told to stop.
+
+        Check it before a background thread changes anything outside the node.
+        """
 
     @property
     def suspended(self) -> bool:
@@ -220,7 +223,12 @@ class Resource(Protocol):
 
     @property
     def reason(self) -> StateChangeReason:
-        """The reason for the current or most recent online, offline or terminate."""
+        """The reason for the current or most recent online, offline or terminate.
+
+        ``reason.value`` is ``Move``, ``Failover``, ``Restart``, ``Shutdown`` (of the node), ``Dependency``,
+        ``Administrator``, ``Rundown`` (the node terminates everything) or ``Unknown``. ``reason.is_planned`` is true
+        for ``Move``, ``Shutdown`` and ``Administrator``.
+        """
 
     @property
     def journey(self) -> LiveMigration | None:
@@ -234,7 +242,10 @@ class Resource(Protocol):
 
     @property
     def properties(self) -> Properties:
-        """The private properties, as they were when the resource was last told to come online."""
+        """The private properties with which the resource runs, by name, as in ``properties["Port"]``.
+
+        Assigning a value changes it for the whole cluster.
+        """
 
     def log_information(self, text: str) -> None:
         """Write an informational message to the service log."""
@@ -250,6 +261,8 @@ class Resource(Protocol):
 
         The warning becomes an event, and shows in status and validation until it is cleared or the resource is started
         again. Repeating the call has no further effect.
+
+        The key ``durability:NAME`` reports a setting that voids durability.
         """
 
     def clear_warning(self, key: str) -> None:
@@ -289,7 +302,8 @@ class Resource(Protocol):
     def provider(self, type_name: str) -> Provider:
         """Return the nearest resource of that type on which this one depends, directly or indirectly.
 
-        An IPv6 Address is returned for IP Address if there is no IPv4 one. Raises ClusterError(``no-provider``).
+        The result has ``name`` and the declared properties, as in ``provider("IP Address").Address``. An IPv6 Address
+        is returned for IP Address if there is no IPv4 one. Raises ClusterError(``no-provider``).
         """
 
     def providers(self, type_name: str) -> Sequence[Provider]:
@@ -328,9 +342,12 @@ class Resource(Protocol):
         user may bind ports below 1024.
 
         If an ``essential`` process exits while the resource is online or pending, the resource fails immediately.
-        Output goes to the resource's log (``cluster resource logs``). Raises ClusterError:
-        ``program-not-found``, ``folder-not-found``, ``user-not-found``, ``bad-limit``, ``start-failed``, or
-        ``not-permitted`` if the resource may not start a process now or with these options.
+        Output goes to the resource's log (``cluster resource logs``). Raises ClusterError: ``program-not-found``,
+        ``folder-not-found``, ``user-not-found``, ``bad-limit``, ``start-failed``, or ``not-permitted`` if the resource
+        may not start a process now or with these options.
+
+        The environment contains ``CLUSSVC_NODE``, the node's name, and ``CLUSSVC_INSTANCE``, the instance number in a
+        parallel group.
         """
 
     def need_process(self, process: Process) -> None:
@@ -353,10 +370,10 @@ class Resource(Protocol):
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
     ) -> Finished:
-        """Run a command to completion. Processes that it leaves behind belong to the resource.
+        """Run a command to completion, and return a result with ``status`` and ``output``.
 
-        Raises the errors of ``start_process``, and ClusterError(``command-stuck``) after killing the command on
-        timeout.
+        Processes that it leaves behind belong to the resource. Raises the errors of ``start_process``, and
+        ClusterError(``command-stuck``) after killing the command on timeout.
         """
 
     def last_output(self, limit_bytes: int = 4_096) -> str:
@@ -385,7 +402,10 @@ class Resource(Protocol):
         """
 
     def watch_fd(self, fd: int, handler: Callable[[], None]) -> None:
-        """Call ``handler`` whenever ``fd`` becomes readable, until ``unwatch_fd`` or the end of the resource."""
+        """Call ``handler`` whenever ``fd`` becomes readable, until ``unwatch_fd`` or the end of the resource.
+
+        After 100 exceptions in a row, the watch ends with a warning.
+        """
 
     def unwatch_fd(self, fd: int) -> None:
         """Stop watching ``fd``, after which it may be closed. Does not wait for a handler that is running."""
@@ -417,7 +437,7 @@ class Resource(Protocol):
     def remember(self, record: Mapping[str, Any]) -> None:
         """Write an undo record before changing the system, so that ``clean`` can undo the change after a crash.
 
-        Raises ClusterError(``not-permitted``) if the resource may not change the system now.
+        Raises ClusterError(``not-permitted``) if the resource may not change the system now, such as during its stop.
         """
 
     def forget(self) -> None:

@@ -24,7 +24,7 @@ class RebuildableType(ResourceType):
 
     @classmethod
     def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path | str:
-        """Return the directory with a replica's data. Without it, ``online`` must copy the primary's data."""
+        """Return the directory with a replica's data. If it does not exist, ``online`` must copy the primary's data."""
         raise ClusterError("not-supported", f"the type {cls.info.name} does not say where a replica keeps its data")
 
     @classmethod

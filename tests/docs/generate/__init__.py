@@ -10,7 +10,7 @@ import functools
 import re
 from collections.abc import Callable
 
-from tests.docs.generate import api, commands, configuration, diagnostics, importers, service, windows_syntax
+from tests.docs.generate import api, commands, configuration, diagnostics, importers, plugins, service, windows_syntax
 
 PARTS: dict[str, Callable[[], str]] = {
     **api.PARTS,
@@ -18,6 +18,7 @@ PARTS: dict[str, Callable[[], str]] = {
     **configuration.PARTS,
     **diagnostics.PARTS,
     **importers.PARTS,
+    **plugins.PARTS,
     **service.PARTS,
     **windows_syntax.PARTS,
 }
