@@ -68,7 +68,7 @@ def check_linux_style(arguments: list[str]) -> None:
         return
     assert line.is_complete, "there is no such command"
     given = program.parameters(arguments)
-    if line.path == ("resource", "create"):
+    if line.path == ("resource", "create") and given["type_"] != EXAMPLE_TYPE:
         info = TYPES[resolve_alias(given["type_"]).casefold()]
         for each in given["settings"]:
             assert info.extensible or info.property_named(each.name) or find_property("resource", each.name), each.name
