@@ -1,11 +1,10 @@
-# The documentation site. Run "mkdocs serve" to read it, or "mkdocs build" to write it to build/site.
+# The documentation site. Run "zensical serve" to read it, or "zensical build" to write it to build/site.
 site_name: clussvc
 site_description: High-availability failover clustering for Linux
 site_dir: build/site
 strict: true
 
 theme:
-  name: material
   font: false # The site loads nothing from the network.
   icon:
     logo: material/server-network

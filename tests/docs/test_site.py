@@ -1,9 +1,10 @@
-"""The documentation site (MkDocs) must build without warnings, render correctly and work offline."""
+"""The documentation site (Zensical) must build without warnings, render correctly and work offline."""
 
 from __future__ import annotations
 
 import json
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -15,16 +16,24 @@ from tests.docs.pages import DOCS, ROOT
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Build the site strictly, so that a broken link or anchor, or a page missing from the navigation, is an error."""
+    """Build the site strictly, so that a broken link or anchor is an error."""
     directory = tmp_path_factory.mktemp("site")
-    command = [sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", str(directory)]
-    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=300, check=False)
-    assert 0 == result.returncode, result.stderr
-    return directory
+    # The output and the cache are written beside the configuration file.
+    shutil.copytree(DOCS, directory / "docs")
+    shutil.copy(ROOT / "mkdocs.yml", directory)
+    command = [sys.executable, "-m", "zensical", "build", "--strict"]
+    result = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=300, check=False)
+    assert 0 == result.returncode, result.stdout + result.stderr
+    return directory / "build" / "site"
+
+
+def test_navigation_lists_exactly_the_pages() -> None:
+    listed = re.findall(r"[\w./-]+\.md$", (ROOT / "mkdocs.yml").read_text(), re.MULTILINE)
+    assert sorted(str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md")) == sorted(listed)
 
 
 def test_every_page_is_in_the_search_index(site: Path) -> None:
-    entries = json.loads((site / "search" / "search_index.json").read_text())["docs"]
+    entries = json.loads((site / "search.json").read_text())["items"]
     assert len(list(DOCS.rglob("*.md"))) == len({entry["location"].partition("#")[0] for entry in entries})
 
 
