@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -31,10 +32,10 @@ SHELL_SYNTAX = re.compile(r" +(?:[|>#] |&& |&$)")
 """The start of a pipe, redirection, comment, "&&" or background operator, which ends the arguments."""
 
 
-def commands(program: str, *, inline: bool) -> list[object]:
+def commands(program: str, *, inline: bool, pages: Iterable[Path] = PAGES) -> list[object]:
     """Return the arguments of each distinct invocation in shell blocks and, with ``inline``, in inline code."""
     found: dict[str, Path] = {}
-    for path in PAGES:
+    for path in pages:
         # Inline code such as "nlb explain" only names a command.
         lines = [span for span in code_spans(prose(path)) if inline and not re.fullmatch(r"nlb \w+", span)]
         for language, text in code_blocks(path):
@@ -50,15 +51,25 @@ def commands(program: str, *, inline: bool) -> list[object]:
 
 
 CLUSTER_COMMANDS = commands("cluster", inline=True)
-NLB_COMMANDS = commands("nlb", inline=True)
+# The command reference lists "cluster nlb ..." without the program's name.
+NLB_COMMANDS = commands("nlb", inline=True, pages=[path for path in PAGES if path.name != "commands.md"])
 SERVICE_COMMANDS = commands("clussvc", inline=False)
 
 
 def test_examples_are_found() -> None:
     """The other tests would pass vacuously if the extraction broke."""
     assert len(CLUSTER_COMMANDS) > 300
-    assert len(NLB_COMMANDS) > 10
+    assert NLB_COMMANDS
     assert SERVICE_COMMANDS
+
+
+def test_guides_use_only_the_linux_style() -> None:
+    exempt = {"from-windows.md", "releases.md", "rolling-upgrade.md", "CHANGELOG.md"}
+    guides = [path for path in PAGES if path.parent.name != "man" and path.name not in exempt]
+    examples = commands("cluster", inline=True, pages=guides)
+    others = [example for example in examples if not is_linux_style(example.values[0])]
+    assert [] == [example.id for example in others if any(word.startswith("/") for word in example.values[0])]
+    assert [] == commands("nlb", inline=False, pages=guides)
 
 
 def check_linux_style(arguments: list[str]) -> None:

@@ -8,9 +8,13 @@ from pathlib import Path
 import pytest
 
 from tests.docs.pages import DOCS, PAGES, code_blocks, page_id, prose, tables
+from tests.docs.word_count import hand_written, hand_written_words
 
 CELL_LENGTH_MAX = 230
 """Longer text belongs in a paragraph or a list. The targets of links do not count."""
+
+WORDS_MAX = 90_000
+"""Of the hand-written manual. Before you raise it, look for something that is said twice."""
 
 SEARCH_TERMS = (
     "high availability", "split brain", "STONITH", "maintenance mode", "rolling upgrade", "troubleshooting", "dry run",
@@ -30,7 +34,8 @@ def test_tables_are_rectangular_and_cells_are_short(path: Path) -> None:
         for row in rows:
             assert len(header) == len(row), row
             for cell in row:
-                assert len(re.sub(r"\]\([^)]*\)", "", cell)) <= CELL_LENGTH_MAX, cell
+                is_short = len(re.sub(r"\]\([^)]*\)", "", cell)) <= CELL_LENGTH_MAX
+                assert is_short or cell not in hand_written(path), cell
 
 
 @pytest.mark.parametrize("path", [path for path in PAGES if path != DOCS / "releases.md"], ids=page_id)
@@ -58,3 +63,14 @@ def test_glossary_is_sorted_and_has_no_duplicates(path: Path) -> None:
     sections = [[row[0].strip("*").casefold().replace("-", " ") for row in rows] for _, rows in tables(path)]
     assert sections
     assert [sorted(set(terms)) for terms in sections] == sections
+
+
+def test_only_the_release_pages_remark_on_functional_levels() -> None:
+    """A new cluster has the highest level, so a task page need not mention it."""
+    allowed = {"releases.md", "rolling-upgrade.md", "from-windows.md", "architecture.md"}
+    pages = [path for path in DOCS.rglob("*.md") if path.name not in allowed]
+    assert [] == [page_id(path) for path in pages if re.search(r"(?i)functional\s+level", hand_written(path))]
+
+
+def test_manual_stays_short() -> None:
+    assert sum(map(hand_written_words, DOCS.rglob("*.md"))) <= WORDS_MAX, "see python -m tests.docs.word_count"

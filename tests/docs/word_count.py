@@ -11,10 +11,14 @@ from tests.docs.pages import DOCS, GENERATED
 _COMMENT = re.compile(r"<!--.*?-->", re.DOTALL)
 
 
+def hand_written(path: Path) -> str:
+    """Return the text of a page without its comments and generated parts."""
+    return _COMMENT.sub("", GENERATED.sub("", path.read_text()))
+
+
 def hand_written_words(path: Path) -> int:
     """Count the words of a page, including its code blocks, but not comments, table rules or generated parts."""
-    text = _COMMENT.sub("", GENERATED.sub("", path.read_text()))
-    return sum(1 for word in text.split() if re.search(r"\w", word))
+    return sum(1 for word in hand_written(path).split() if re.search(r"\w", word))
 
 
 if __name__ == "__main__":

@@ -10,12 +10,23 @@ import functools
 import re
 from collections.abc import Callable
 
-from tests.docs.generate import api, commands, configuration, diagnostics, importers, plugins, service, windows_syntax
+from tests.docs.generate import (
+    api,
+    commands,
+    configuration,
+    contents,
+    diagnostics,
+    importers,
+    plugins,
+    service,
+    windows_syntax,
+)
 
 PARTS: dict[str, Callable[[], str]] = {
     **api.PARTS,
     **commands.PARTS,
     **configuration.PARTS,
+    **contents.PARTS,
     **diagnostics.PARTS,
     **importers.PARTS,
     **plugins.PARTS,
