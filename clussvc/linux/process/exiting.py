@@ -4,9 +4,6 @@ That takes about a second for 8 GiB. An exiting process cancels its io_uring req
 for its asynchronous I/O, frees the memory, and only then closes its files. A process that uses processor time without
 an address space therefore has no I/O in flight. It still has its ports, locks and mounts, and closing a file may write
 cached data. So it is not harmless while it has a buffered file open for writing that other nodes can reach.
-
-A *local* process, such as a database replica, writes only to storage that no other node uses. Its I/O in flight does
-not matter, so it is harmless as soon as it is killed, even while it waits for a disk or a processor.
 """
 
 from __future__ import annotations
@@ -14,9 +11,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import signal
 import time
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
@@ -27,7 +22,6 @@ from clussvc.linux.storage.mounts import SHARED_FILE_SYSTEMS, mounts
 FLAGS_AND_MOUNT: Final = re.compile(r"^flags:\s+([0-7]+)\nmnt_id:\s+(\d+)$", re.MULTILINE)
 """Matches /proc/PID/fdinfo/N."""
 _PF_EXITING: Final = 4
-_SIGKILL_PENDING: Final = 1 << (signal.SIGKILL - 1)
 WAIT_S_MAX: Final = 30
 """An exit that hangs must not keep other resources from starting."""
 
@@ -39,26 +33,10 @@ class ExitingProcesses:
         self._first_ticks: dict[tuple[int, int], int] = {}
         """By pid and start time, the processor time at which a process was first seen without an address space."""
         self._harmless: set[tuple[int, int]] = set()
-        self._local: dict[tuple[int, int], str] = {}
-        """The owner of each local process."""
-        self._has_shared_mounts = True
-
-    def add_local(self, owners: Mapping[int, str]) -> None:
-        """Record local processes, with their owners, just before they are killed."""
-        if owners:
-            self._has_shared_mounts = any(mount.kind in SHARED_FILE_SYSTEMS for mount in mounts())
-        for pid, owner in owners.items():
-            if (started := started_at(pid)) is not None:
-                self._local[pid, started] = owner
 
     def is_harmless(self, process: ProcessInfo) -> bool:
-        """Return whether a killed process is local, or only has its memory left to free."""
+        """Return whether all that is left of a killed process is to free its memory."""
         key = process.pid, process.started
-        with contextlib.suppress(OSError):
-            if key in self._local and is_killed(process.pid):
-                live_thread = Path(f"/proc/{process.pid}/task/{process.environment_at}")
-                if not (self._has_shared_mounts and _may_write_at_close(live_thread)):
-                    return True
         with contextlib.suppress(OSError):
             if key not in self._harmless and (freeing := _freeing_threads(process.pid)):
                 ticks = sum(freeing.values())
@@ -74,32 +52,11 @@ class ExitingProcesses:
                 self._harmless.discard((pid, started))
         return bool(self._harmless)
 
-    def wait(self, owner: str = "") -> None:
-        """Wait until they have closed their ports and files. A local one may hang, so only its owner waits for it."""
+    def wait(self) -> None:
+        """Wait until they have closed their ports and files."""
         deadline_s = time.monotonic() + WAIT_S_MAX
-        while (self.remain() or owner in self._local_owners()) and time.monotonic() < deadline_s:
+        while self.remain() and time.monotonic() < deadline_s:
             time.sleep(KILL_ROUND_MS / 1000)
-
-    def _local_owners(self) -> set[str]:
-        for pid, started in list(self._local):
-            if started_at(pid) != started:
-                self._local.pop((pid, started), None)
-        return set(self._local.copy().values())
-
-
-def is_killed(pid: int) -> bool:
-    """Return whether a process never runs its own code again: each thread has SIGKILL pending or is exiting."""
-    try:
-        threads = os.listdir(f"/proc/{pid}/task")
-    except (FileNotFoundError, ProcessLookupError):
-        return True
-    for thread in threads:
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            fields = stat_fields(f"{pid}/task/{thread}")
-            flags, pending = int(fields[6]), int(fields[28])
-            if not flags & _PF_EXITING and not pending & _SIGKILL_PENDING:
-                return False
-    return True
 
 
 def _freeing_threads(pid: int) -> dict[Path, int]:

@@ -88,11 +88,6 @@ class ResourceType(ABC):
     processes_only: ClassVar[bool] = False
     """True if the resource consists only of processes that it starts, so that freezing them suspends it."""
 
-    writes_locally: ClassVar[bool] = False
-    """True if its processes keep their data on storage that no other node uses, as a database replica does. A release
-    then does not wait for killed processes that are slow to exit.
-    """
-
     probes_in_service: ClassVar[bool] = False
     """True if ``find_running`` only queries the kernel. A built-in type then needs no process for it."""
 

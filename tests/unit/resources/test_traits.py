@@ -26,7 +26,7 @@ from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 BUILT_IN = {info.name: info for info in built_in_declarations()}
-QUICK_FROM_LEVEL_3 = {"Health Check", "Node Address", "PostgreSQL Copy", "PostgreSQL Leader", "PostgreSQL Reader"}
+QUICK_FROM_LEVEL_3 = {"Health Check", "Node Address"}
 STORE = TypeDeclaration(
     name="Store", description="", package="store", private=(PropertyInfo(name="Wait", kind="D", unit="s"),)
 )

@@ -41,7 +41,6 @@ from clussvc.resources.monitor.protocol import HUNG_STATUS
 from clussvc.resources.monitor.resource_slot import ResourceSlot
 from clussvc.resources.monitor.suspension.suspender import Suspender, Unit, goes_first
 from clussvc.resources.sdk.errors import describe_error
-from clussvc.resources.types.base import ResourceType
 
 ABORTABLE: Final = frozenset({CallKind.OPEN, CallKind.ONLINE, CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
 INCREMENTAL_WAIT_MS: Final = 100
@@ -192,8 +191,6 @@ class Terminator:
         # A dead monitor may have left a frozen file system, which only the crash cleanup thaws.
         frozen = any(slot.suspension for slot in slots) or any(record.made.get("suspended") for record in records)
         stop_sending(self._all_except(spared), self._cgroups.ids(spared))
-        local = [slot.spec.resource for slot in slots if _writes_locally(slot)]
-        self._cgroups.exiting.add_local(self._cgroups.members_of(local))
         first = [slot for slot in slots if goes_first(slot)]
         # Most processes exit within one round, and their clients then see the connections close.
         if first and self._kill(spared, 0):
@@ -227,10 +224,6 @@ class Terminator:
 
 def _is_busy(slot: ResourceSlot) -> bool:
     return slot.state is not ResourceState.OFFLINE or slot.call is not None
-
-
-def _writes_locally(slot: ResourceSlot) -> bool:
-    return isinstance(slot.instance, ResourceType) and slot.instance.writes_locally
 
 
 def _exit_if_hung(calls: list[Call]) -> None:

@@ -100,7 +100,7 @@ class ResourceOrigin:
 
     def wait_for_exits(self) -> None:
         """Wait for those processes, and remove the frozen cgroup that they may have occupied."""
-        self.exiting.wait(self._resource)
+        self.exiting.wait()
         if self._cgroups.is_frozen(self._resource):
             self.forget()
 

@@ -34,6 +34,7 @@ class MariaDBPrimary(Leadership):
         ),
         version=1,
         api_version=1,
+        capabilities=(),
     )
     processes_only = True
 

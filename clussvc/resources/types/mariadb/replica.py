@@ -96,13 +96,12 @@ class MariaDBReplica(ReplicaType):
         is_alive_interval_ms=5_000,
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
         api_version=1,
-        capabilities=(Capability.NEEDS_PEERS, Capability.QUICK_RELEASE),
+        capabilities=(Capability.NEEDS_PEERS,),
     )
     claimed: ClassVar = {"Folder": "directory"}
     acknowledgers_max = 1
     limits_promotions: ClassVar[bool] = True
     processes_only: ClassVar[bool] = True
-    writes_locally: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "Not while it is being rebuilt."
 
     def __init__(self, resource: Resource) -> None:

@@ -105,7 +105,7 @@ class PostgreSQLPrimary(ResourceType):
         is_alive_interval_ms=10_000,
         leads="Of",
         version=4,
-        capabilities=(Capability.NEEDS_PEERS, Capability.QUICK_RELEASE),
+        capabilities=(Capability.NEEDS_PEERS,),
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "It is resumed only together with the replica that it has promoted."

@@ -86,7 +86,7 @@ class PostgreSQLReader(ResourceType):
         looks_alive_interval_ms=1_000,
         version=3,
         reloadable=True,
-        capabilities=(Capability.READS_REPLICA, Capability.QUICK_RELEASE),
+        capabilities=(Capability.READS_REPLICA,),
     )
     processes_only: ClassVar[bool] = True
 

@@ -181,11 +181,10 @@ class PostgreSQLReplica(RebuildableType):
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
         version=5,
-        capabilities=(Capability.NEEDS_PEERS, Capability.QUICK_RELEASE),
+        capabilities=(Capability.NEEDS_PEERS,),
         reloadable=True,
     )
     processes_only: ClassVar[bool] = True
-    writes_locally: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "Not while it is being restarted, rewound or replaced by a base backup."
 
     def __init__(self, resource: Resource) -> None:

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.process import cgroups, exiting
-from clussvc.linux.process.tree import kill_all, list_processes, started_at
+from clussvc.linux.process.tree import kill_all, started_at
 from clussvc.linux.storage.mounts import mounts
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.monitor_messages import (
@@ -79,23 +79,6 @@ def test_a_process_that_only_frees_memory_counts_as_gone_unless_it_can_write_to_
         assert kill_all(lambda _: {large.pid}, 60_000, is_harmless=is_harmless) == ()
         assert (False, not shared) == (verdicts[0], verdicts[-1])
         processes.wait()
-        assert started_at(large.pid) is None
-
-
-@pytest.mark.parametrize("shared", [False, True])
-def test_a_local_process_counts_as_gone_once_killed_unless_it_can_write_to_shared_storage(
-    tmp_path, monkeypatch, shared
-):
-    monkeypatch.setattr(exiting, "SHARED_FILE_SYSTEMS", {mount.kind for mount in mounts() if shared})
-    processes = exiting.ExitingProcesses()
-    with subprocess.Popen([sys.executable, "-SIc", LARGE, tmp_path / "file"], stdout=subprocess.PIPE) as large:
-        large.stdout.readline()
-        process = list_processes()[large.pid]
-        processes.add_local({large.pid: "replica"})
-        before = processes.is_harmless(process)
-        large.kill()
-        assert (before, processes.is_harmless(process)) == (False, not shared)
-        processes.wait("replica")
         assert started_at(large.pid) is None
 
 

@@ -102,10 +102,6 @@ class Exhausting(Traced):
             start(thread)
         threading.Thread.start = refuse
 
-class Local(GenericApplication):
-    info = ResourceTypeInfo(name="Local", description="Test.", private=GenericApplication.info.private)
-    processes_only = writes_locally = True
-
 class Derived(GenericApplication):
     '''Written before there was suspension, with a helper of the same name.'''
     info = ResourceTypeInfo(name="Derived", description="Test.", private=GenericApplication.info.private)
@@ -120,7 +116,7 @@ def typed(tmp_path: Path) -> Iterator[Driver]:
     metadata.mkdir(parents=True)
     (metadata.parent / "traced.py").write_text(TYPES)
     (metadata / "METADATA").write_text("Metadata-Version: 2.1\nName: traced\nVersion: 1.0\n")
-    points = "".join(f"{name} = traced:{name}\n" for name in ("Traced", "First", "Exhausting", "Local", "Derived"))
+    points = "".join(f"{name} = traced:{name}\n" for name in ("Traced", "First", "Exhausting", "Derived"))
     (metadata / "entry_points.txt").write_text(f"[clussvc.resource_types]\n{points}")
     made = Driver(tmp_path / "run", command=("env", f"PYTHONPATH={metadata.parent}", *COMMAND)).start()
     yield made
@@ -496,55 +492,29 @@ def test_nothing_is_left_to_write_or_locked_on_a_shared_file_system(typed: Drive
         subprocess.run(["umount", "--lazy", str(point)], check=True)
 
 
-@pytest.fixture
-def freezable(tmp_path: Path) -> Iterator[Path]:
-    """The mount point of a file system that the test may freeze."""
+@needs_loop_devices
+def test_a_process_in_uninterruptible_sleep_is_not_suspended(driver: Driver, tmp_path: Path):
+    """It writes to a frozen file system. It cannot be killed either until the write returns, which is reported."""
     image, point = tmp_path / "image", tmp_path / "mount"
     point.mkdir()
     subprocess.run(["mkfs.ext4", "-q", str(image), "4M"], check=True, capture_output=True)
     subprocess.run(["mount", "-o", "loop", str(image), str(point)], check=True)
-    yield point
-    subprocess.run(["umount", "--lazy", str(point)], check=True)
-
-
-@contextlib.contextmanager
-def blocked(counter: Counter) -> Iterator[None]:
-    """Keep the counter in uninterruptible sleep, by freezing the file system that it writes to."""
-    subprocess.run(["fsfreeze", "--freeze", str(counter.path.parent)], check=True)
     try:
-        wait_until(lambda: ") D " in Path(f"/proc/{counter.pid}/stat").read_text(), "the write blocks")
-        yield
+        counter = Counter(tmp_path, output=point / "count")
+        app = start(driver, counter)
+        subprocess.run(["fsfreeze", "--freeze", str(point)], check=True)
+        try:
+            wait_until(lambda: ") D " in Path(f"/proc/{counter.pid}/stat").read_text(), "the write blocks")
+            driver.expire_lease(budget_ms=1_000)
+            assert driver.wait(DeadmanFired).left
+            # The service ends the suspension on this report, before it can get the reply below.
+            failed = driver.received(ResourceReported)[-1]
+            assert failed.state is ResourceState.FAILED and "is in uninterruptible sleep" in failed.detail
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", str(point)], check=True)
+        driver.send(TerminateEverything(ticket=2, why="test", keep=(app.resource,)))
+        reply = driver.wait(EverythingTerminated)
+        assert f"process {counter.pid} (python) is in uninterruptible sleep" in reply.not_suspended[app.resource]
+        assert ((), (), False) == (reply.left, reply.suspended, alive(counter.pid))
     finally:
-        subprocess.run(["fsfreeze", "--unfreeze", str(counter.path.parent)], check=True)
-
-
-@needs_loop_devices
-def test_a_process_in_uninterruptible_sleep_is_not_suspended(driver: Driver, tmp_path: Path, freezable: Path):
-    """It cannot be killed either until the write returns, which is reported."""
-    counter = Counter(tmp_path, output=freezable / "count")
-    app = start(driver, counter)
-    with blocked(counter):
-        driver.expire_lease(budget_ms=1_000)
-        assert driver.wait(DeadmanFired).left
-        # The service ends the suspension on this report, before it can get the reply below.
-        failed = driver.received(ResourceReported)[-1]
-        assert failed.state is ResourceState.FAILED and "is in uninterruptible sleep" in failed.detail
-    driver.send(TerminateEverything(ticket=2, why="test", keep=(app.resource,)))
-    reply = driver.wait(EverythingTerminated)
-    assert f"process {counter.pid} (python) is in uninterruptible sleep" in reply.not_suspended[app.resource]
-    assert ((), (), False) == (reply.left, reply.suspended, alive(counter.pid))
-
-
-@needs_loop_devices
-def test_a_release_does_not_wait_for_the_disk_of_a_local_process(typed: Driver, tmp_path: Path, freezable: Path):
-    counter = Counter(tmp_path, output=freezable / "count")
-    assert ONLINE is typed.online(replace(counter.application(), type="Local")).state
-    counter.wait_counting()
-    with blocked(counter):
-        value = counter.value
-        typed.expire_lease(budget_ms=150)
-        assert typed.wait(DeadmanFired).left == ()
-        typed.send(TerminateEverything(ticket=2, why="test"))
-        assert typed.wait(EverythingTerminated).left == ()
-    wait_until(lambda: not alive(counter.pid), "the process exits")
-    assert counter.value <= value + 1, "only the blocked write completes"
+        subprocess.run(["umount", "--lazy", str(point)], check=True)

@@ -152,12 +152,12 @@ def test_disks_and_servers_keep_the_release_budget_of_lan(auto):
 
 
 @pytest.mark.parametrize("name", ["PostgreSQL Copy", "PostgreSQL Leader", "MariaDB Replica", "MariaDB Primary"])
-@pytest.mark.parametrize(("level", "lease_ms"), [(2, 500), (3, 200)])
-def test_replicated_databases_get_the_shortest_lease_from_level_3(auto, name, level, lease_ms):
-    types = World().do(replace(CREATE_CLUSTER, level=level, types=tuple(built_in_declarations()))).config.types
+def test_replicated_databases_keep_the_release_budget_of_lan(auto, name):
+    """A killed server that is in fsync can take longer than the shortest budget to exit, and would fence its node."""
+    types = World().do(replace(CREATE_CLUSTER, level=3, types=tuple(built_in_declarations()))).config.types
     database = replace(next(iter(auto.config.resources.values())), type=name)
 
-    assert lease_floor(replace(auto.config, types=types, resources={database.id: database})).lease_ms == lease_ms
+    assert lease_floor(replace(auto.config, types=types, resources={database.id: database})).lease_ms == 500
 
 
 @pytest.mark.parametrize(

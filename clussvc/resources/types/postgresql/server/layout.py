@@ -35,7 +35,6 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import replace_file, sync_directory
-from clussvc.linux.process.exiting import is_killed
 from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import STILL_RUNNING
@@ -241,16 +240,14 @@ class ReplicaLayout:
     def kill_primary(self, server: int, started: int | None) -> None:
         """Kill the server with this pid and start time, and all its backends, which could otherwise keep writing.
 
-        It does not wait for their exit: they can acknowledge no commit, and write only to this node's disk. Raises
-        ClusterError(``still-running``).
+        Raises ClusterError(``still-running``).
         """
         descriptor = -1
         if started is not None and started_at(server) == started:
-            if not is_killed(server):
-                # The write may never return if the disk hangs.
-                marking = threading.Thread(target=self.mark_stopped, args=(server,), name="stop mark", daemon=True)
-                marking.start()
-                marking.join(MARK_TIMEOUT_S)
+            # The write may never return if the disk hangs.
+            marking = threading.Thread(target=self.mark_stopped, args=(server,), name="stop mark", daemon=True)
+            marking.start()
+            marking.join(MARK_TIMEOUT_S)
             with suppress(OSError):
                 descriptor = os.open(f"/proc/{server}/cwd", os.O_PATH)  # The directory may have been moved or deleted.
         try:
@@ -261,7 +258,7 @@ class ReplicaLayout:
 
     def _kill_all(self, data: Path, server: int, started: int | None) -> None:
         deadline_s = time.monotonic() + KILL_TIMEOUT_S
-        while left := [pid for pid in data_directory.processes_in(data) if not is_killed(pid)]:
+        while left := [pid for pid in data_directory.processes_in(data) if not _is_doomed(pid)]:
             if started_at(server) != started and (self.data / "standby.signal").exists():
                 return  # These belong to the next server, which starts only when no old process is left.
             if time.monotonic() > deadline_s:
@@ -272,6 +269,20 @@ class ReplicaLayout:
                 except ProcessLookupError:
                     continue
             time.sleep(0.002)
+
+
+def _is_doomed(pid: int) -> bool:
+    """Return whether a process has SIGKILL pending, and waits in the kernel or is freeing its memory.
+
+    It never runs its own code again, so it cannot acknowledge a commit, and it can write only to this node's disk.
+    """
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except OSError:
+        return False
+    masks = re.findall(r"^(?:Sig|Shd)Pnd:\s+(\w+)", status, re.MULTILINE)
+    in_kernel = "State:\tD" in status or "VmSize:" not in status
+    return in_kernel and any(int(mask, 16) >> (signal.SIGKILL - 1) & 1 for mask in masks)
 
 
 def slot_of(node: str) -> str:
