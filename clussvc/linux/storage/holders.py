@@ -71,6 +71,12 @@ def file_system_users(identity: FileSystemIdentity) -> list[int]:
         ]
 
 
+def own_files(identity: FileSystemIdentity) -> list[str]:
+    """Return the paths that this process has open on the file system."""
+    with current_view() as inside:
+        return sorted({link_target(link) for link in _links_of(os.getpid()) if _is_on(link, identity, inside)})
+
+
 def mount_users(mount: Mount) -> list[int]:
     """Return the processes that use this very mount. A bind mount shares its file system with unrelated ones."""
 

@@ -160,7 +160,8 @@ class _Release:
     def _search(self, own: Sequence[Mount]) -> tuple[list[int], list[str]]:
         """Like ``_attempt``, for a disk that is still in use, and in all namespaces."""
         # This is the usual case, and cheaper than a search for namespaces.
-        if (busy := [each for each in own if self._is_ours(each)]) and (pids := self._users(busy)):
+        busy = [each for each in own if self._is_ours(each)]
+        if busy and (pids := holders.file_system_users(self._identity(busy))):
             return pids, []
         tables = {OWN: own, **{each: run_in(each, self._unmount_all) or [] for each in other_namespaces()}}
         left = [(space, mount) for space, table in tables.items() for mount in table if self._is_ours(mount)]
@@ -169,23 +170,24 @@ class _Release:
             return [], []
         # The original mount may have been unmounted lazily, unless its id has been reused.
         listed = any(each.number == self._disk.mount_id for table in tables.values() for each in table)
-        if pids := self._users([mount for _, mount in left], None if listed else self._disk.mount_id):
+        identity = self._identity([mount for _, mount in left], None if listed else self._disk.mount_id)
+        if pids := holders.file_system_users(identity):
             return pids, []
         if any(space is not OWN and mount.point == self._disk.point for space, mount in left):
             locked_mounts.replace_directory(self._disk.point)
         else:
             locked_mounts.detach(tables[OWN], tables.values(), self._is_ours)
         others = holders.kernel_users(self._number) if self._number else []
+        others += [f"the resource monitor itself, which has {path} open" for path in holders.own_files(identity)]
         others += [f"a mount at {mount.point} in {space.description}" for space, mount in left if space is not OWN]
         return [], others or ([_UNKNOWN_USER] if left or free is False else [])
 
-    def _users(self, left: Sequence[Mount], detached_id: int | None = None) -> list[int]:
-        identity = holders.FileSystemIdentity(
+    def _identity(self, left: Sequence[Mount], detached_id: int | None = None) -> holders.FileSystemIdentity:
+        return holders.FileSystemIdentity(
             devices=frozenset(filter(None, (self._number, *(mount.device_number for mount in left)))),
             mount_ids=frozenset(filter(None, (detached_id, *(mount.number for mount in left)))),
             subvolumes="btrfs" in (self._disk.kind, *(mount.kind for mount in left)),
         )
-        return holders.file_system_users(identity)
 
     def _unmount_all(self, view: MountView) -> list[Mount]:
         """Unmount the disk wherever it is idle in one namespace. Returns the mount table that remains."""

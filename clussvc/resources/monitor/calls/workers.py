@@ -16,11 +16,14 @@ from __future__ import annotations
 
 import _imp
 import contextlib
+import itertools
+import os
 import queue
 import threading
 from collections.abc import Callable
 from enum import Enum, unique
-from typing import Final, TypeAlias
+from functools import partial
+from typing import Any, Final, TypeAlias
 
 from clussvc.linux.process.tree import children_of_thread, own_children
 from clussvc.linux.syscalls import monotonic_ms, raise_in_thread
@@ -44,6 +47,7 @@ POLLS_YOUNG_MS: Final = 10
 
 _here = threading.local()
 _start_thread = threading.Thread.start
+_open = os.open
 
 
 @unique
@@ -198,6 +202,7 @@ class CallPool:
         self._lock = threading.Lock()
         self._idle = 0
         _protect_thread_starts()
+        _protect_opens()
 
     def submit_throttled(self, call: Call) -> Call:
         """Run ``call`` when the throttle allows."""
@@ -333,6 +338,28 @@ def _protect_thread_starts() -> None:
             call.without_abort(lambda: _start_thread(thread))
 
     threading.Thread.start = start  # type: ignore[method-assign, assignment]
+
+
+def _protect_opens() -> None:
+    """Patch ``os.open`` so that an abort leaks no descriptor, even in a script or a library.
+
+    An abort that is requested during the system call is raised before the caller has stored the result. The descriptor
+    would stay open until the monitor exits, and its disk could not be unmounted.
+    """
+    os.open = _open_or_close
+    os.supports_dir_fd.add(_open_or_close)
+
+
+def _open_or_close(*arguments: Any, **options: Any) -> int:
+    opened: list[int] = []
+    try:
+        # No Python instruction runs between the system call and the store.
+        opened.extend(itertools.starmap(partial(_open, **options), [arguments]))
+    except CallAborted:
+        if opened:
+            os.close(opened[0])
+        raise
+    return opened[0]
 
 
 def _release_import_lock() -> None:

@@ -1,6 +1,7 @@
 """Aborted calls: wherever an abort arrives, the call returns and the monitor's shared state keeps working."""
 
 import itertools
+import os
 import queue
 import subprocess
 import sys
@@ -9,6 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from clussvc.linux.process.procfs import open_files, stat_fields
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.resources.monitor.calls.active_calls import ActiveCalls
@@ -18,6 +20,7 @@ from clussvc.resources.monitor.fd_watcher import FdWatcher
 from clussvc.resources.monitor.main_loop import MainLoop
 from clussvc.resources.monitor.process.spawner import Spawner, SpawnRequest
 from clussvc.resources.monitor.process.tags import ProcessTags
+from tests.waiting import wait_until
 
 WAIT_S = 20
 
@@ -69,6 +72,26 @@ def test_an_aborted_call_that_starts_threads_returns(tmp_path):
         now.get()
         call.abort()
         assert call.finished.wait(WAIT_S)
+
+
+def test_an_abort_during_an_open_leaks_no_descriptor(tmp_path):
+    """A descriptor that a health check has lost would keep its disk from being unmounted."""
+    pool = CallPool(lambda *_: None, ActiveCalls(tmp_path / "calls"))
+    fifo, opening = tmp_path / "fifo", queue.SimpleQueue()
+    os.mkfifo(fifo)
+
+    def work():
+        opening.put(None)
+        os.close(os.open(fifo, os.O_RDONLY))
+
+    call = pool.submit(Call(CallKind.POLL, None, work, 1_000))
+    opening.get()
+    wait_until(lambda: stat_fields(f"self/task/{call.native_id}")[0] == b"S", "the open waits for a writer")
+    call.abort()
+    with open(fifo, "rb+", buffering=0):
+        assert call.finished.wait(WAIT_S)
+
+    assert str(fifo) not in open_files(os.getpid())
 
 
 def test_an_abort_during_a_protected_step_is_deferred_without_blocking():

@@ -245,3 +245,20 @@ def test_the_agent_filesystem_is_offline_only_when_its_disk_is_free(modprobe: No
             assert (is_free(device), container.poll()) == (True, None)
     finally:
         output("losetup", "--detach", device)
+
+
+RELEASE_WITH_AN_OPEN_FILE = """
+import sys
+from clussvc.linux.storage import unmounting
+unmounting.RELEASE_TIMEOUT_S = 0
+with open(f"{sys.argv[2]}/file", "w"):
+    unmounting.release(unmounting.MountedDisk(device=sys.argv[1], point=sys.argv[2]), grace_s=0, warn=print)
+"""
+
+
+def test_a_file_that_the_monitor_itself_has_open_is_named(machine: Machine) -> None:
+    with lun(machine) as (device, resource):
+        printed = machine.run(sys.executable, "-c", RELEASE_WITH_AN_OPEN_FILE, device, str(machine.point), check=False)
+        machine.terminate(resource)
+
+    assert f"still used by the resource monitor itself, which has {machine.point}/file open" in printed
