@@ -6,6 +6,10 @@ import contextlib
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Final
+
+_STATES: Final = {b"R": "runnable", b"S": "sleeping", b"D": "in uninterruptible sleep", b"T": "stopped", b"Z": "dead"}
+_PF_EXITING: Final = 0x4
 
 
 def boot_id() -> str:
@@ -63,6 +67,22 @@ def describe_process(pid: int) -> str:
     with contextlib.suppress(OSError), open(f"/proc/{pid}/comm", encoding="utf-8", errors="replace") as file:
         return f"{file.read().strip()} (process {pid})"
     return f"process {pid}"
+
+
+def describe_state(pid: int) -> str:
+    """Return the state of a process for messages, with the kernel function in which it waits; "gone" if it is."""
+    try:
+        fields = stat_fields(pid)
+        state = _STATES.get(fields[0], f"in state {fields[0].decode()}")
+        if fields[0] != b"Z" and int(fields[6]) & _PF_EXITING:
+            state = f"exiting and {state}"
+    except (OSError, IndexError):
+        return "gone"
+    with contextlib.suppress(OSError):
+        function = Path(f"/proc/{pid}/wchan").read_text()
+        if fields[0] in (b"S", b"D") and function not in ("", "0"):
+            return f"{state} ({function})"
+    return state
 
 
 def entries(directory: str) -> list[str]:

@@ -15,6 +15,7 @@ from functools import partial
 from typing import Final
 
 from clussvc.linux.process.cgroups import ControlGroup, is_frozen_process
+from clussvc.linux.process.procfs import cgroup_of, describe_state
 from clussvc.linux.process.tree import ProcessSelector, command_name, list_processes
 from clussvc.linux.syscalls import boottime_ms, monotonic_ms
 from clussvc.model.ids import ResourceId
@@ -190,7 +191,10 @@ class Suspender:
         for pid, resource in self._cgroups.owners(processes, everything(processes), inside).items():
             slot = slots.get(resource)
             if slot is not None and pid not in inside and not slot.not_suspended and is_frozen_process(pid) is False:
-                slot.not_suspended = f"its process {pid} ({command_name(pid)}) is outside its control group"
+                slot.not_suspended = (
+                    f"its process {pid} ({command_name(pid)}) is outside its control group:"
+                    f" it is in {cgroup_of(pid) or 'none'}, and is {describe_state(pid)}"
+                )
                 escaped.add(resource)
         return escaped
 

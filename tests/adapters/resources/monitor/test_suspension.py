@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.process.cgroups import ControlGroup, group_of_process, is_frozen_process, own_group
+from clussvc.linux.process.procfs import describe_state
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.monitor_messages import (
     BringOnline,
@@ -422,8 +423,12 @@ def test_a_process_outside_the_cgroup_prevents_the_suspension(driver: Driver, tm
     counter = Counter(tmp_path)
     app = start(driver, counter)
     with outside_its_cgroup(counter):
+        os.kill(counter.pid, signal.SIGSTOP)
+        wait_until(lambda: describe_state(counter.pid) == "stopped", "it has stopped")
         reply = driver.suspend(app, budget_ms=BUDGET_MS)
-        assert f"process {counter.pid} (python) is outside its control group" in reply.not_suspended[app.resource]
+        reason = reply.not_suspended[app.resource]
+        assert f"process {counter.pid} (python) is outside its control group" in reason
+        assert f"/session-{os.getpid()}, and is stopped" in reason
         assert not alive(counter.pid)
 
 
