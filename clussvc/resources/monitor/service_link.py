@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import select
 import selectors
 import socket
+import sys
 from collections import deque
 from collections.abc import Callable
 from typing import Final
@@ -95,14 +97,14 @@ class ServiceLink:
                 else:
                     self._on_command(message)
         except ClusterError as error:
-            self._disconnect(error.message)
+            self._give_up(error.message)
 
     def _send(self, frame: bytes) -> None:
         frame, self._batch, self.batch_due_ms = b"".join([*self._batch, frame]), [], NEVER_MS
         if self.gone:
             return
         if len(self._outbox) >= OUTBOX_MAX:
-            self._disconnect("the service does not read its reports")
+            self._give_up("the service does not read its reports")
             return
         self._outbox.append(frame)
         self._flush()
@@ -113,6 +115,13 @@ class ServiceLink:
             events = selectors.EVENT_READ | (selectors.EVENT_WRITE if self._outbox else 0)
             if self._selector.get_key(self._connection).events != events:
                 self._selector.modify(self._connection, events, self._on_connection)
+
+    def _give_up(self, reason: str) -> None:
+        """Disconnect from a service that is alive. It can learn the reason only from this process's output."""
+        self._disconnect(reason)
+        # The termination has begun by now, so a disk that hangs does not delay it.
+        with contextlib.suppress(OSError):
+            print(f"the resource monitor has closed its connection: {reason}", file=sys.stderr, flush=True)
 
     def _disconnect(self, reason: str) -> None:
         if self.gone:

@@ -43,6 +43,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.resources.monitor.calls.active_calls import cpu_times, gil_holder, is_busy, read_active_calls
 from clussvc.resources.monitor.client.leftovers import release_leftovers
+from clussvc.resources.monitor.client.post_mortem import describe_hang, last_output
 from clussvc.resources.monitor.client.release_watch import ReleaseWatch
 from clussvc.resources.monitor.failsafe.lease_shm import SharedLease, make_lease_memory
 from clussvc.resources.monitor.protocol import (
@@ -214,6 +215,8 @@ class _MonitorProcess:
         self._frames = FrameReader()
         self._stopping = False
         self._killed_because = ""
+        self._hang = ""
+        """What the process was doing when it was killed as hung."""
         self._gil_holder: ResourceId | None = None
         """The resource whose entry point held the GIL when the process was killed."""
         self._used: dict[int, float] = {}
@@ -442,6 +445,7 @@ class _MonitorProcess:
     def _kill_if_hung(self) -> None:
         before, self._used = self._used, cpu_times(self.process.pid)
         if self._unanswered > PINGS_PER_HANG * BUSY_FACTOR or not is_busy(self.process.pid, before, self._used):
+            self._hang = self._hang or describe_hang(self.process.pid, before, self._used)
             self._gil_holder = gil_holder(read_active_calls(self._active_calls_file), before, self._used)
             self._kill(f"it has not answered for {self._hang_ms * (self._unanswered // PINGS_PER_HANG)} ms")
 
@@ -467,6 +471,7 @@ class _MonitorProcess:
             self._outbox.clear()
         # This must end before a successor can start.
         harmless = self._on_released is not None and not was_stopped and release_leftovers(self._run_dir)
+        output = last_output(self._run_dir / LOG_NAME, self._log_start or 0)
         self._on_exit(self)
         self._gone.set()
         self._selector.close()
@@ -474,11 +479,11 @@ class _MonitorProcess:
         os.close(self._lease_memory)
         os.close(self._wake)
         if not was_stopped:
-            self._on_report(self._death_report(status))
+            self._on_report(self._death_report(status, output))
         if harmless and self._on_released is not None:
             self._on_released(ResourcesReleased(at_ms=steady_ms()))
 
-    def _death_report(self, status: int) -> MonitorDied:
+    def _death_report(self, status: int, output: list[str]) -> MonitorDied:
         running = sorted(set(read_active_calls(self._active_calls_file).values()))
         how = f"exited with status {status}" if status >= 0 else f"was killed by signal {-status}"
         if status == HUNG_STATUS:
@@ -488,7 +493,7 @@ class _MonitorProcess:
             reason = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
         elif status > 0 and status != HUNG_STATUS:
             reason += self._start_error() + f"; see {self._run_dir / LOG_NAME}"
-        _log.warning("monitor.exited", because=reason, running=running)
+        _log.warning("monitor.exited", because=reason, running=running, status=status, hang=self._hang, output=output)
         culprit = self._gil_holder or (running[0] if len(running) == 1 else None)
         return MonitorDied(why=reason, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))
 

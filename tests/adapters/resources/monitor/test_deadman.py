@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from structlog.testing import capture_logs
 
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
@@ -198,9 +199,11 @@ def test_stopped_monitor_is_noticed_and_killed(tmp_path: Path) -> None:
         pid = read_pid(tmp_path / "app")
         monitor = driver.host.pid
         assert monitor is not None
-        os.kill(monitor, signal.SIGSTOP)
+        with capture_logs() as events:
+            os.kill(monitor, signal.SIGSTOP)
+            assert "has not answered" in driver.wait(MonitorDied).why
 
-        assert "has not answered" in driver.wait(MonitorDied).why
+        assert "its main thread is stopped and used 0.00 s" in events[-1]["hang"]
         driver.start()
         assert not alive(pid)
     finally:
@@ -248,10 +251,11 @@ def test_a_protocol_error_makes_the_monitor_exit(tmp_path: Path) -> None:
             fd = theirs.fileno()
             words = [*COMMAND, "--fd", str(fd), "--run-folder", str(tmp_path / "run")]
             with theirs:
-                monitor = subprocess.Popen(words, pass_fds=(fd,), start_new_session=True)
+                monitor = subprocess.Popen(words, pass_fds=(fd,), start_new_session=True, stderr=subprocess.PIPE)
             with monitor:
                 ours.sendall(garbage)
                 assert 0 == monitor.wait(timeout=20)
+                assert b"the resource monitor has closed its connection: " in monitor.stderr.read()
 
 
 def _foreign() -> bytes:
@@ -285,3 +289,26 @@ def test_the_report_names_the_error_of_a_monitor_that_dies_at_its_start(tmp_path
 
     error = "OSError: [Errno 22] prctl(PR_SET_CHILD_SUBREAPER): Invalid argument"
     assert driver.wait(MonitorDied).why.endswith(f"exited with status 70 at its start: {error}; see {log}")
+
+
+@pytest.mark.parametrize(
+    ("crash", "status", "cause"),
+    [("raise KeyError('secret')", 1, "KeyError"), ("os.abort()", -signal.SIGABRT, "Fatal Python error: Aborted")],
+)
+def test_the_log_shows_where_a_monitor_crashed_but_no_secret(tmp_path: Path, crash, status, cause) -> None:
+    program = (
+        "import faulthandler, os, resource, threading, time; faulthandler.enable()\n"
+        "resource.setrlimit(resource.RLIMIT_CORE, (0, 0)); print('secret', flush=True)\n"
+        "threading.Thread(target=time.sleep, args=(60,), daemon=True).start()\n"
+        f"{crash}"
+    )
+    (tmp_path / "monitor.log").write_text("EarlierError\n")
+    driver = Driver(tmp_path, command=(sys.executable, "-SIc", program))
+
+    with capture_logs() as events:
+        driver.host.start()
+        driver.wait(MonitorDied)
+
+    assert status == events[-1]["status"]
+    frame, shown = sorted(events[-1]["output"], key=lambda line: line == cause)
+    assert frame.startswith('File "<string>", line 4') and cause == shown
