@@ -1,11 +1,13 @@
 """Everyday operation of replicas: rewinds, new data, tablespaces, the server log and TLS."""
 
 import json
+import signal
 import time
 
 import pytest
 
-from cluster_cli.lab.lab import Lab
+from clussvc.resources.types.postgresql.replication.stall import STALLED_AFTER_S
+from cluster_cli.lab.lab import Lab, signal_all
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
 from tests.postgresql.support import await_result, fill_segments, roles, run, shared_directory, shell, sql
@@ -145,6 +147,27 @@ def test_a_replica_is_built_from_a_backup_at_a_limited_rate_with_progress(databa
     assert time.monotonic() - started_s > size_mb / 2 * 0.7
     assert "replaced by the newest backup" in events(primary)
     await_result(replica, "show restore_command", "")
+
+
+def test_a_stalled_rebuild_causes_a_warning_until_it_continues(database):
+    primary, replica, _ = roles(database)
+    run(primary, "resource", "set", "SQL Copy", "CloneFrom=primary", "CloneRateMB=2")
+    run(primary, "postgresql", "reinit", "SQL", replica.name, "--force", "--no-wait")
+
+    def copying():
+        return [process for process in replica.processes() if "--max-rate" in process.argv]
+
+    def status():
+        return " ".join(primary.cluster("status").stdout.split())
+
+    wait_until(lambda: len(copying()) == 2, "pg_basebackup copies the data and the WAL")
+    signal_all(copying(), signal.SIGSTOP)
+    wait_until(lambda: "no progress" in status(), "the status has a warning", limit_s=3 * STALLED_AFTER_S)
+    assert "is stopped" in status()
+    signal_all(copying(), signal.SIGCONT)
+
+    database.settle()
+    wait_until(lambda: "no progress" not in status(), "the warning is withdrawn")
 
 
 def test_nodes_verify_each_other_with_tls(database):

@@ -25,6 +25,7 @@ from clussvc.resources.types.postgresql.config.inherited import adapt_inherited
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.config.sessions import tool_environment
 from clussvc.resources.types.postgresql.replication import space
+from clussvc.resources.types.postgresql.replication.stall import StallWatch, Step
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster, repository_values
 from clussvc.resources.types.postgresql.replication.transfer import transfer
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
@@ -72,6 +73,7 @@ class CloneWorker(Worker):
             doc="A directory for the WAL of new replicas, usually on a separate disk. By default it is pg_wal.",
         ),
     )
+    interval_s = 5.0
 
     def __init__(self, server: LocalServer) -> None:
         super().__init__(server)
@@ -82,6 +84,7 @@ class CloneWorker(Worker):
         """How many clones were completed since the replica last streamed."""
         self._last_error = ""
         self._pause_s, self._retry_at_s = RETRY_S, 0.0
+        self._watch = StallWatch()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Iterator[str]:
@@ -103,6 +106,13 @@ class CloneWorker(Worker):
         """Keep the archive away from data that an administrator has put there."""
         if not origin_of(self._layout).is_own:
             self.caught_up()
+
+    def poll(self) -> None:
+        """Warn while a clone makes no progress."""
+        if stall := self._watch.check():
+            self._resource.raise_warning("clone-stalled", stall)
+        else:
+            self._resource.clear_warning("clone-stalled")
 
     def use_archive(self) -> None:
         """Fetch missing WAL from the archive until ``caught_up``."""
@@ -135,6 +145,13 @@ class CloneWorker(Worker):
 
         ``discard`` means that an administrator has allowed the present data to be discarded (property Discard).
         """
+        self._watch.step = Step("preparing its directory and its replication slot")
+        try:
+            self._replace_data(discard)
+        finally:
+            self._watch.step = None
+
+    def _replace_data(self, discard: bool) -> None:
         layout = self._layout
         self._require_permission(discard)
         replaced = not data_directory.is_empty(layout.data)
@@ -203,6 +220,7 @@ class CloneWorker(Worker):
         return True
 
     def _restore_backup(self) -> None:
+        self._watch.step = Step("asking the primary and the repository for a usable backup")
         layout, values = self._layout, repository_values(self.server.values)
         repository = Repository(values, partial(self._resource.run, user=layout.user, limit_ms=REPOSITORY_TIMEOUT_MS))
         if is_standby_cluster(values):
@@ -222,9 +240,10 @@ class CloneWorker(Worker):
         arguments = pgbackrest.restore_arguments(layout, NEW, backup=label, tablespaces=tablespaces, wal=wal)
         self._resource.log_information(f"restoring the backup {label} into {layout.data}")
         argv = pgbackrest.command(values, "--log-level-console=detail", *arguments)
-        transfer(self.server, argv, {}, limit_mb=int(str(values.get("CloneRateMB") or 0)))
+        transfer(self.server, self._watch, argv, {}, limit_mb=int(str(values.get("CloneRateMB") or 0)))
 
     def _copy_primary(self) -> None:
+        self._watch.step = Step("asking the primary for its tablespaces")
         version, tablespaces = self._tablespaces()
         programs = self.server.programs()
         with contextlib.suppress(ClusterError):
@@ -238,7 +257,8 @@ class CloneWorker(Worker):
         if rate := self.server.values.get("CloneRateMB"):
             argv += ["--max-rate", f"{rate}M"]
         self._resource.log_information(f"taking a base backup of the primary into {self._layout.data}")
-        transfer(self.server, [*argv, "-d", self._upstream.client_conninfo()], tool_environment(version))
+        argv += ["-d", self._upstream.client_conninfo()]
+        transfer(self.server, self._watch, argv, tool_environment(version))
 
     def _tablespaces(self) -> tuple[str, list[Path]]:
         """Return the primary's major version and the locations of its tablespaces."""
