@@ -37,7 +37,7 @@ from tests.torture.result import show
 from tests.torture.run import SMALL_DISKS, Plan, Run, small_disks
 from tests.torture.workloads import WORKLOADS, available_workloads
 
-KEPT_FILES = ("*.txt", "*.jsonl", "n*/service.out", "n*/data/service.log*")
+KEPT_FILES = ("*.txt", "*.jsonl", "n*/service.out", "n*/data/service.log*", "n*/**/monitor.log")
 """Patterns of the files to keep, relative to the run's directory."""
 
 

@@ -15,7 +15,7 @@ import threading
 import time
 import traceback
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -278,19 +278,25 @@ class Client(ClientThread):
 class Administrator(ClientThread):
     """A client that moves groups during the test."""
 
-    def __init__(self, number: int, *, groups: Sequence[str], run: str, **more: Any) -> None:
+    def __init__(self, number: int, *, groups: Sequence[str], run: str, rests: Callable[[], bool], **more: Any) -> None:
+        """``rests`` is true while a recovery is timed. On a slow machine, some group would otherwise always move."""
         super().__init__(number, **more)
         self._groups = groups
         self._run = run
+        self._rests = rests
 
     def turn(self) -> None:
-        """Move one group, then pause."""
+        """Move one group unless it is time to rest, then pause."""
+        if not self._rests():
+            self._move()
+        self._stop_asked.wait(self._rng.uniform(*MOVE_PAUSE_S))
+
+    def _move(self) -> None:
         group, to = self._rng.choice(self._groups), self._rng.choice(sorted(self._sockets))
         begun_ns = time.monotonic_ns()
         request = f"{self._run}-move-{len(self.history)}"
         reply = self.call("Group", "move", request, group, to, changes=True, allowed=MOVE_REFUSALS)
         self.record(Kind.MOVE, group, reply, begun_ns, value=to)
-        self._stop_asked.wait(self._rng.uniform(*MOVE_PAUSE_S))
 
 
 def list_key(group: str, segment: str) -> str:

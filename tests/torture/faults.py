@@ -41,6 +41,7 @@ REST_S: Final = (2.0, 8.0)
 """The range of pauses between two faults of a lane."""
 RECOVERY_EVERY_S: Final = (20.0, 45.0)
 """The range of intervals at which faults pause until the cluster has recovered."""
+OBSTACLES_SHOWN: Final = 5
 RECOVERY_LIMIT_S: Final = 90.0
 """The timeout for recovery, sized for a busy machine. Recovery normally takes a few seconds."""
 LOSS_PERCENT: Final = (5, 60)
@@ -118,6 +119,11 @@ class Nemesis:
         for lane in self._lanes:
             lane.tick(now_s)
 
+    @property
+    def is_recovering(self) -> bool:
+        """Whether all faults have ended and the recovery is being timed."""
+        return self._recovering_since_s is not None
+
     def _wait_for_recovery(self, now_s: float) -> None:
         """Let active faults end without starting new ones, then time the recovery."""
         active = [lane for lane in self._lanes if lane.active]
@@ -136,6 +142,8 @@ class Nemesis:
             ((usual, _),) = self._obstacles.most_common(1)
             self.stuck.append(f"not recovered {taken_s:.0f} s after the last fault: {usual}")
             self._log(self.stuck[-1])
+            for obstacle, count in self._obstacles.most_common(OBSTACLES_SHOWN):
+                self._log(f"  {count} of {self._obstacles.total()} checks: {obstacle}")
         else:
             self.recoveries_s.append(taken_s)
             self._begin_lasting()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -47,6 +48,18 @@ class Observer:
             if group["node"] == "(none)" or group["moving"] or (wanted and group["state"] != "Online"):
                 return f"it sees group {group['name']} as {group['state']} on {group['node']} ({group['because']})"
         return ""
+
+    def describe(self, node: str) -> str:
+        """Return all that the node reports about the cluster, its nodes, groups and resources."""
+        parts = []
+        for object_ in ("Cluster", "Node", "Group", "Resource"):
+            try:
+                answer = json.dumps(self._call(node, object_, "status"), indent=1, default=str)
+            except (ClusterError, CommandRefused) as problem:
+                self._drop(node)
+                answer = f"no answer: {problem}"
+            parts.append(f"{object_} status: {answer}")
+        return "\n".join(parts)
 
     def fingerprints(self) -> dict[str, str]:
         """Return the hash and index of each node's configuration, or the error that the node returned."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import re
 import sys
@@ -17,6 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
+from clussvc.linux.process.procfs import cgroup_of, describe_process, describe_state
 from clussvc.model.errors import ClusterError
 from clussvc.model.settings import PROFILES
 from cluster_cli.lab.cluster import STEP_TIMEOUT_S, CommandFailed
@@ -47,6 +49,7 @@ AGREEMENT_TIMEOUT_S: Final = 30.0
 DEFECT: Final = re.compile(r"admin\.(?:defect|connection-defect)|Traceback \(most recent call last\)")
 """The pattern of a caught defect in a service's output."""
 SHOWN_MAX: Final = 5
+STATE_FILE: Final = "not-recovered.txt"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,7 +103,7 @@ class Run:
             log=self._log,
         )
         begun_s = time.monotonic()
-        self._start_clients()
+        self._start_clients(nemesis)
         self._poller.start()
         try:
             self._inject_faults(nemesis, begun_s)
@@ -181,7 +184,7 @@ class Run:
 
     # --- the run ----------------------------------------------------------------------------------------------------
 
-    def _start_clients(self) -> None:
+    def _start_clients(self, nemesis: Nemesis) -> None:
         run, numbers = uuid.uuid4().hex[:12], count(1)
         for number in range(1, self._plan.clients + 2):
             common: dict[str, Any] = {
@@ -195,7 +198,8 @@ class Run:
             if number <= self._plan.clients:
                 self._clients.append(Client(number, groups=self._data, **common))
             else:
-                self._clients.append(Administrator(number, groups=self._recorders, **common))
+                mover = Administrator(number, groups=self._recorders, rests=lambda: nemesis.is_recovering, **common)
+                self._clients.append(mover)
         for client in self._clients:
             client.start()
 
@@ -210,6 +214,7 @@ class Run:
                 count_ = sum(len(client.history) for client in self._clients)
                 self._log(f"{count_} operations, {sum(nemesis.counts.values())} faults")
             if nemesis.stuck:
+                self._record_state(nemesis.stuck[-1])
                 break
             time.sleep(TICK_S)
 
@@ -233,6 +238,7 @@ class Run:
             nemesis.recoveries_s.append(time.monotonic() - begun_s)
         else:
             self._findings.append(f"not recovered {RECOVERY_LIMIT_S:.0f} s after everything was healed: {missing}")
+            self._record_state(self._findings[-1])
         shown: dict[str, str] = {}
 
         def agree() -> bool:
@@ -241,6 +247,14 @@ class Run:
 
         if not self._supervisor.wait(agree, AGREEMENT_TIMEOUT_S):
             self._findings.append(f"the nodes' configurations differ: {shown}")
+
+    def _record_state(self, finding: str) -> None:
+        """Record the state of every node before healing or the end of the run changes it."""
+        with open(self._lab.directory / STATE_FILE, "a", encoding="utf-8") as file:
+            print(f"{time.ctime()}, load average {os.getloadavg()[0]:.1f}: {finding}", file=file)
+            for node in self._lab.nodes:
+                print(describe_node(node, self._observer), file=file)
+        self._log(f"the state of every node is in {STATE_FILE}")
 
     def _final_lists(self) -> dict[str, str | None]:
         """Return the final lists. A node that shows different lists or never answers is a finding.
@@ -325,6 +339,13 @@ class Run:
             exits=Counter(end.because or "unexplained" for end in self._supervisor.exits),
             findings=self._findings,
         )
+
+
+def describe_node(node: Node, observer: Observer) -> str:
+    """Return the processes of a machine, and what its service reports."""
+    pids = [process.pid for process in node.processes()]
+    processes = [f"{describe_process(pid)} is {describe_state(pid)} in {cgroup_of(pid)}" for pid in pids]
+    return "\n".join([f"== {node.name} is {'on' if node.up else 'off'}", *processes, observer.describe(node.name)])
 
 
 def check_registers(operations: Iterable[Operation]) -> Iterator[Verdict]:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import itertools
+import os
 import random
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,9 +19,11 @@ from clussvc.model.records import NOBODY, Author
 from clussvc.model.reports import Report
 from tests.cli.fake_access import FakeAccess
 from tests.torture import clients
-from tests.torture.clients import SEGMENT_ENTRIES, Client, list_key, segment_name
+from tests.torture.clients import SEGMENT_ENTRIES, Administrator, Client, list_key, segment_name
 from tests.torture.history import Kind, Operation, Outcome, read_history, write_history
+from tests.torture.observer import Observer
 from tests.torture.registers import check_register
+from tests.torture.run import describe_node
 
 GROUP = "Cluster Group"
 UNKNOWN = reports.outcome_unknown("no majority")
@@ -136,3 +140,29 @@ def test_recorded_history_can_be_saved_read_and_checked(client: Client, tmp_path
     assert client.history == again
     of_register = [one for one in again if one.key == GROUP]
     assert check_register(GROUP, of_register, initial="").linearizable
+
+
+@pytest.mark.parametrize(("rests", "moves"), [(False, 1), (True, 0)])
+def test_no_group_is_moved_while_a_recovery_is_timed(tmp_path: Path, rests: bool, moves: int) -> None:
+    stop = threading.Event()
+    stop.set()
+    common = {"sockets": {"NODE1": str(tmp_path / "a.sock")}, "rng": random.Random(1), "numbers": itertools.count(1)}
+    administrator = Administrator(1, groups=[GROUP], run="run", rests=lambda: rests, stop=stop, **common)
+
+    administrator.turn()
+
+    assert moves == len(administrator.history)
+
+
+def test_the_state_of_a_node_is_described_whether_it_answers_or_not(access: Scripted, tmp_path: Path) -> None:
+    observer = Observer({"NODE1": str(tmp_path / "a.sock"), "NODE2": str(tmp_path / "nothing.sock")})
+    first = SimpleNamespace(name="NODE1", up=True, processes=lambda: [SimpleNamespace(pid=os.getpid())])
+    second = SimpleNamespace(name="NODE2", up=False, processes=list)
+
+    with AdminServer(access, tmp_path / "a.sock"):
+        answering, silent = describe_node(first, observer), describe_node(second, observer)
+        observer.close()
+
+    assert f"(process {os.getpid()}) is runnable" in answering
+    assert GROUP in answering and "no answer" not in answering
+    assert silent.startswith("== NODE2 is off\nCluster status: no answer")
