@@ -122,6 +122,7 @@ def _outage(attempts: list[Attempt], client: int, fault_s: float) -> float | Non
     if before[-1:] != ["NODE3"]:
         return None
     ends = [end_s for end_s, _ in answered]
+    assert ends[-1] >= fault_s, f"client {client} got no answer after the fault; a busy machine also causes that"
     return max(later - earlier for earlier, later in pairwise(ends) if later >= fault_s)
 
 
