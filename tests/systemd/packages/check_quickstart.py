@@ -27,9 +27,11 @@ BLOCKS = {
 def downloads(dist, tmp_path_factory):
     """A directory that stands in for the network: the artifacts, a clone, and the wheels that pip would download."""
     directory = tmp_path_factory.mktemp("downloads")
+    if sys.version_info[:2] != (3, 11):
+        pytest.skip("the wheels for Debian 12 must be fetched with Python 3.11")
     (wheel,) = dist.glob("*x86_64.whl")
-    download = [sys.executable, "-m", "pip", "download", "-q", "--python-version=3.11", "--only-binary=:all:"]
-    subprocess.run([*download, "--dest", directory / "index", wheel, "setuptools"], check=True)
+    download = [sys.executable, "-m", "pip", "wheel", "-q", "--wheel-dir", directory / "index"]
+    subprocess.run([*download, wheel, "setuptools"], check=True)
     (directory / "index" / wheel.name).rename(directory / wheel.name)
     subprocess.run(["cp", *dist.glob("*.deb"), directory], check=True)
     subprocess.run(["git", "clone", "-q", "--bare", REPOSITORY, directory / "clone"], check=True)
