@@ -121,6 +121,11 @@ def is_exit(record: Record) -> bool:
     return "ended with exit status" in record.message
 
 
+def without_process_ids(message: str) -> str:
+    """Return the message of a failure in a form that is the same for each attempt."""
+    return re.sub(r"\bprocess \d+", "process", message)
+
+
 def is_noticed_at_once(record: Record) -> bool:
     """Return False for a failure that a health check found, some time after it happened."""
     return bool(re.search(r"ended (with|by)|exited|killed|forced it to fail", record.message))

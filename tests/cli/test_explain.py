@@ -231,3 +231,11 @@ def test_a_group_is_explained_in_full_however_many_others_have_failed(cluster, m
     cluster.access.failing = {"BROKEN"}
     cluster.access.execute(OnlineGroup(group=cluster.group("BAD").id))
     assert "(night)" in cluster("explain WEB")
+
+
+def test_a_change_that_was_reverted_is_not_offered_for_an_undo(cluster):
+    cluster("res APP /priv CommandLine=/bin/false", "res APP /priv CommandLine=/bin/true")
+    revert, change, *_ = cluster("explain APP /changes").splitlines()
+    assert change.endswith(f"Event {revert.partition('config undo ')[2]} has undone this.")
+    again = cluster("res APP /priv CommandLine=/bin/false", "explain APP /changes").splitlines()
+    assert "has undone" not in again[0] + again[2]

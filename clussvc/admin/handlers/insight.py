@@ -228,10 +228,10 @@ class InsightHandler(Handler):
         suspects = self._evidence.suspects(failing[:SHOWN_MAX])
         others = past.by_relevance(past.settings_changed(entries, creations=True), failing, suspects)
         undos = Undos(self._evidence.newest(replace(UNDOS, until_ms=at_ms)))
-        changes = [
-            *map(past.describe_suspect, suspects),
-            *(past.describe_change(each, value, undos.undone_by(each.cursor)) for each, value in others[:SHOWN_MAX]),
-        ]
+        changes = [past.describe_suspect(suspect) for suspect in suspects]
+        for entry, change in others[:SHOWN_MAX]:
+            undone_by = undos.undone_by(entry.cursor) or past.reverted_by(entry, change, entries)
+            changes.append(past.describe_change(entry, change, undone_by))
         if isinstance(target, Group | Resource):
             names += operations.related_names(self.config, target)
         requests = self._evidence.newest(Selection(objects=names, names=operations.EVENTS, until_ms=at_ms))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -13,6 +14,8 @@ from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.resources.state_machine import STABLE_AFTER_MS
 
 _STATES: Final = ("resource.online", "resource.offline", "resource.failed")
+_QUOTED_LENGTH_MIN: Final = 4
+"""A shorter value may be in an error message by chance, for example as the exit status."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +28,8 @@ class Suspect:
     """The first failed start after the change."""
     superseded: bool
     """Whether the property has been changed again since that failure."""
+    node: str = ""
+    """The node of the failure, if the resource has run with the change on another one."""
 
 
 def likely_cause(resource: str, entries: Sequence[HistoryEntry], failure_cursor: int) -> Suspect | None:
@@ -33,11 +38,7 @@ def likely_cause(resource: str, entries: Sequence[HistoryEntry], failure_cursor:
     Only a change between the last successful start and the first failed one counts, and only if the resource has not
     run with it since. Of several, one that the error message mentions is preferred, and then the newest.
     """
-    own = [each for each in entries if (each.record.kind, each.record.object) == ("resource", resource)]
-    # An earlier resource may have had the same name.
-    deletions = (entry.cursor for entry in own if entry.record.name == "resource.deleted")
-    deleted = max((cursor for cursor in deletions if cursor < failure_cursor), default=-1)
-    own = [entry for entry in own if entry.cursor > deleted]
+    own = _events_of(resource, entries, failure_cursor)
     starts = list(_starts([each for each in own if each.record.name in _STATES]))
     ran = [each.cursor for each, succeeded in starts if succeeded]
     since = max((each for each in ran if each < failure_cursor), default=0)
@@ -57,10 +58,45 @@ def likely_cause(resource: str, entries: Sequence[HistoryEntry], failure_cursor:
     return max(suspects, key=lambda each: (_is_mentioned(each), each.entry.cursor), default=None)
 
 
+def likely_cause_on_node(failure: HistoryEntry, entries: Sequence[HistoryEntry]) -> Suspect | None:
+    """Return a change that works on other nodes, but explains this failed start, such as a path that the node lacks.
+
+    The error must quote the new value, and the resource must not have run with it on that node. Values from before the
+    resource first ran do not count.
+    """
+    own, node = _events_of(failure.record.object, entries, failure.cursor), failure.record.node
+    states = [entry for entry in own if entry.record.name in _STATES]
+    starts = list(_starts([entry for entry in states if entry.record.node == node]))
+    if not any(entry.cursor == failure.cursor for entry, _ in starts):
+        return None
+    ran_here = [entry.cursor for entry, succeeded in starts if succeeded]
+    first_run = next((entry.cursor for entry, succeeded in _starts(states) if succeeded), failure.cursor)
+    changes = list(_private_changes(own))
+    for entry, change in reversed(changes):
+        later = (event.cursor for event, other in changes if other.name == change.name and event.cursor > entry.cursor)
+        replaced = next(later, math.inf)
+        is_in_effect = first_run < entry.cursor < failure.cursor < replaced
+        if not is_in_effect or any(entry.cursor < cursor < replaced for cursor in ran_here):
+            continue
+        suspect = Suspect(entry, change, failure, superseded=replaced != math.inf, node=node)
+        _, is_quoted = _is_mentioned(suspect)
+        if is_quoted and len(str(change.new)) >= _QUOTED_LENGTH_MIN:
+            return suspect
+    return None
+
+
 def standing_cause(resource: str, entries: Sequence[HistoryEntry]) -> Suspect | None:
     """Return the likely cause of the resource's latest failure to start, if that change is still in effect."""
     suspect = likely_cause(resource, entries, entries[-1].cursor) if entries else None
     return None if suspect is None or suspect.superseded else suspect
+
+
+def _events_of(resource: str, entries: Sequence[HistoryEntry], cursor: int) -> list[HistoryEntry]:
+    """Return the events of the resource that had this name at that cursor, without those of a deleted namesake."""
+    own = [each for each in entries if (each.record.kind, each.record.object) == ("resource", resource)]
+    deletions = (entry.cursor for entry in own if entry.record.name == "resource.deleted")
+    deleted = max((deletion for deletion in deletions if deletion < cursor), default=-1)
+    return [entry for entry in own if entry.cursor > deleted]
 
 
 def _starts(states: Sequence[HistoryEntry]) -> Iterator[tuple[HistoryEntry, bool]]:

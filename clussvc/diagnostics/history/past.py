@@ -17,9 +17,10 @@ from clussvc.compat.events import (
     refusal_summary,
     undone_change,
     with_stall_explained,
+    without_process_ids,
     without_times,
 )
-from clussvc.diagnostics.history.causes import Suspect, likely_cause
+from clussvc.diagnostics.history.causes import Suspect, likely_cause, likely_cause_on_node
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.diagnostics.history.outages import GroupHistory, Outage
 from clussvc.global_update.object_values import POSSIBLE_OWNERS, PRIVATE
@@ -82,6 +83,7 @@ def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record 
     else:
         yield from _describe_moves(group, outage)
     yield from _describe_downtime(group, outage, now_ms)
+    yield from _describe_errors(outage)
     if suspension is not None:
         yield suspension.message
 
@@ -156,6 +158,15 @@ def _describe_setbacks(group: str, outage: Outage) -> Iterator[str]:
             f"{group} may have been online on {node} for up to {format_duration(to_ms - from_ms)} before "
             f"{format_time(to_ms)}. It was starting there, and too few nodes were left to record the result."
         )
+
+
+def _describe_errors(outage: Outage) -> list[str]:
+    """Quote the last error of each resource on each node, unless it is already given as the cause or a setback."""
+    quoted = {without_process_ids(part.summary) for part in (outage, *outage.setbacks[:MOVES_MAX])}
+    failures = (step for step in outage.steps if step.record.name == "resource.failed")
+    latest = {(step.record.object, step.record.node): step for step in failures}
+    errors = [step for step in latest.values() if without_process_ids(step.record.message) not in quoted]
+    return [f"During the outage, at {format_time(step.at_ms)}: {step.record.message}" for step in errors[:MOVES_MAX]]
 
 
 def describe_farm_outage(farm: str, outage: Outage, now_ms: int) -> list[str]:
@@ -316,10 +327,32 @@ def describe_change(
     return advice(f"{sentence} Undo:", "config undo", event=str(entry.cursor)) if undoable and with_undo else sentence
 
 
-def describe_suspect(suspect: Suspect) -> str:
-    """Name a change as the likely cause of a failure, with the command that undoes it."""
-    lead = f"{suspect.change.object} failed to start after this change, which is the likely cause: "
-    return describe_change(suspect.entry, suspect.change, lead=lead)
+def reverted_by(entry: HistoryEntry, change: ValueChange, entries: Iterable[HistoryEntry]) -> int:
+    """Return the cursor of the event that set the old value again, as a failed deployment does, or 0.
+
+    That must be the property's next change, and the reverted value must not be in effect again.
+    """
+    if _is_whole_object(change) or change.partial or MASK in str(change.old):
+        return 0
+    later = [
+        (event.cursor, other.new)
+        for event in entries
+        if event.cursor > entry.cursor
+        for other in event.record.changes
+        if (other.kind, other.object, other.name) == (change.kind, change.object, change.name)
+    ]
+    if not later:
+        return 0
+    (cursor, next_value), (_, last_value) = later[0], later[-1]
+    return cursor if next_value == change.old and last_value != change.new else 0
+
+
+def describe_suspect(suspect: Suspect, undone_by: int = 0) -> str:
+    """Name a change as the likely cause of a failure, with the command that undoes it if it is still in effect."""
+    where = f" on {suspect.node}" if suspect.node else ""
+    lead = f"{suspect.change.object} failed to start{where} after this change, which is the likely cause: "
+    sentence = describe_change(suspect.entry, suspect.change, undone_by, with_undo=not suspect.superseded, lead=lead)
+    return f"{sentence} It has been changed again since." if suspect.superseded and not undone_by else sentence
 
 
 def by_relevance(
@@ -338,9 +371,14 @@ def preceding_changes(group: str, outage: Outage, entries: Sequence[HistoryEntry
     resources if the outage began with the loss of a node.
     """
     failures = [each for each in outage.steps if each.record.name == "resource.failed"]
-    failed = {each.record.object: each.cursor for each in failures}
-    suspects = [found for name, cursor in failed.items() if (found := likely_cause(name, entries, cursor))]
-    yield from map(describe_suspect, suspects[:CHANGES_MAX])
+    failed = {each.record.object: each for each in failures}
+    causes = (
+        likely_cause(name, entries, failure.cursor) or likely_cause_on_node(failure, entries)
+        for name, failure in failed.items()
+    )
+    suspects = [suspect for suspect in causes if suspect is not None]
+    for suspect in suspects[:CHANGES_MAX]:
+        yield describe_suspect(suspect, reverted_by(suspect.entry, suspect.change, entries))
     first = failures[0]
     before = [each for each in entries if each.cursor < first.cursor]
     created = max((each.cursor for each in before if each.record.name == "group.created"), default=math.inf)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import encoded
 from clussvc.compat.events import is_quorum_loss, without_times
+from clussvc.compat.reasons import was_excluded
 from clussvc.diagnostics.history import absences, availability, operations, past
 from clussvc.diagnostics.history.causes import Suspect, standing_cause
 from clussvc.diagnostics.history.losses import LOSSES, OWN_LOSS, find_onsets
@@ -207,6 +208,8 @@ class EvidenceCollector:
         node = outage.cause.object
         if node not in logs and outage.onset.announced:
             return []  # The node has said what happened.
+        if node not in logs and was_excluded(outage.cause.because):
+            return [f"{node} was still running when it was excluded. Its service log cannot be read from here."]
         reported = next(
             (without_times(e.record.because) for e in outage.onset.reports if e.record.name == NODE_OUTAGE), ""
         )
