@@ -71,7 +71,7 @@ _TO_STOPPED: Final = Transition(to=NodePhase.STOPPED)
 
 PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
     NodePhase.STARTING: PhaseSpec(
-        waits_for="it is waiting for {monitors} to start and clean up",
+        waits_for="it is waiting for {monitors} to start and to stop any leftover resources",
         transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
     NodePhase.ASKING: PhaseSpec(

@@ -138,7 +138,7 @@ class Operation:
     @property
     def reason(self) -> str:
         """The reason that the event history records for its changes."""
-        return self.author.why or f"operation {self.number}"
+        return self.author.why or f"see 'cluster operation show {self.number}'"
 
     @property
     def remedy(self) -> str:

@@ -163,3 +163,7 @@ def test_nobody_is_told_to_start_a_node_that_runs(config, fault, remedy):
 
     assert f"the {remedy} of NODE3. Its replica" in problems
     assert not [wrong for wrong in ("Start NODE3", "NODE3 is down", "power") if wrong in problems]
+
+
+def test_the_default_mode_does_not_read_as_the_state_of_the_replicas(config):
+    assert line(assessed(config)).endswith("; synchronous (waits for the in-sync replicas)")

@@ -42,8 +42,8 @@ def notes_of(config: Config, groups: Plain) -> Iterator[str]:
     """Name the properties that stay although the file lacks them."""
     for resource, _, omitted in _omissions(config, groups):
         yield (
-            f"Resource '{resource.name}' keeps {', '.join(omitted)}, which the file does not have. To remove one, "
-            f"deploy the file with '{omitted[0]}: null' under {PARAMETERS}."
+            f"Resource '{resource.name}' keeps {', '.join(omitted)}, which the file does not have. "
+            f"To remove a property, set it to null under {PARAMETERS}, as in '{omitted[0]}: null'."
         )
 
 

@@ -88,8 +88,8 @@ def link_obstacle(config: Config, view: LiveView, node: NodeId) -> tuple[str, st
     names, here = node_names(nodes, unheard), nodes[view.node]
     return (
         f"heartbeats from {names} do not reach {here.name} (UDP port {here.port}), although TCP is connected",
-        f"Run 'cluster status' on {names}: the service may hang, or may have lost its Raft log. "
-        f"Otherwise allow UDP port {here.port} in the firewalls, in both directions.",
+        f"Allow UDP port {here.port} in the firewalls, in both directions. "
+        f"If it is open, run 'cluster status' on {names} to see why no heartbeats are sent.",
     )
 
 

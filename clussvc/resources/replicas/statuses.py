@@ -63,5 +63,6 @@ def describe_replica(node: str, wording: Wording, progress: ReplicationProgress)
         return state
     (written, written_ms), (at, at_ms) = progress.written, progress.replicas[node]
     if at >= written:
-        return f"{state}, with no lag" if node in progress.connected else f"{state}, and has missed no write so far"
+        lag = "with no lag" if node in progress.connected else "and will fall behind at the next write"
+        return f"{state}, {lag}"
     return f"{state}, {written - at:,} bytes and {max(written_ms - at_ms, 0) / 1000:.1f} s behind"

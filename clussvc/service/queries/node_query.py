@@ -210,6 +210,8 @@ class NodeQueries:
             try:
                 question = json.loads(asked)
                 reply = dict(topics[question["topic"]]({**question, "ahead_ms": received_ms - question["sent_ms"]}))
+            except ClusterError as error:
+                reply = {"silent": f"it cannot answer ({error.message})"}
             except Exception as error:  # noqa: BLE001 -- a query must not crash the service
                 reply = {"silent": f"it cannot answer ({type(error).__name__}: {error})"}
             finally:

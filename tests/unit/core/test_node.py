@@ -305,7 +305,7 @@ def test_the_status_shows_what_each_phase_waits_for(bench: NodeHarness) -> None:
     notes.append(bench.core.view(bench.now_ms).note)
 
     assert notes == [
-        "the service is starting; it is waiting for the default monitor to start and clean up",
+        "the service is starting; it is waiting for the default monitor to start and to stop any leftover resources",
         "it is waiting for a majority",
         "it is waiting for the coordinator to admit it",
     ]

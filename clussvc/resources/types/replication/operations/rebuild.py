@@ -119,7 +119,7 @@ def copy_data(run: Run, _: None) -> None:
 def await_copy(run: Run, report_progress: Callable[[], None]) -> None:
     """Wait without a limit until the replica is online."""
     node, instance = run.state["node"], run.state["instance"]
-    run.progress(f"Rebuilding the replica on {node}. From here on, a cancellation ends only the wait.")
+    run.progress(f"Rebuilding the replica on {node}. The rebuild continues even if you cancel the operation.")
     while True:
         answer = run.call(api.cluster.progress("group online", [instance], ROUND_MS))
         if not waits.rows_of(run, [instance])[0]["wanted"]:
