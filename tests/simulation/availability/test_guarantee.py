@@ -94,7 +94,7 @@ def votes_shrink_under_a_running_member():
         (regroup, "all_use_current_voters", lambda *_, **__: True),
     )
     with broken_by(*unchecked)():
-        outcome = run_case(SHRINKING_VOTES)
+        outcome = run_case(replace(SHRINKING_VOTES, seed=170))
     assert outcome.rule not in ("R1", "R2", "R3", "one owner"), outcome.what
 
 
