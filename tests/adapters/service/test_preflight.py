@@ -7,6 +7,8 @@ from clussvc.api.support.arguments import assigned
 from clussvc.diagnostics.validate.groups import readiness_findings
 from clussvc.groups.providers import readiness_values
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.config_check import ABSENT_PATHS
+from clussvc.model.user_input.config_files import ConfigFile
 from clussvc.service.type_inspector_main import answer
 from tests.operations.harness import World
 from tests.unit.diagnostics.samples import healthy
@@ -64,3 +66,45 @@ def test_directories_and_permissions(tmp_path):
     assert examined(CommandLine=str(program))[0] == [f"the program {program} is not executable on this node"]
     program.chmod(0o700)
     assert "the user nobody lacks the permission x" in examined(CommandLine=str(program), User="nobody")[0][0]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "/usr/bin/python3 app.py --port 80",
+        "python3 -uB -W error {}/app.py",
+        "env A=b python3 app.py",
+        "sh -eu ./app.py",
+    ],
+)
+def test_the_script_of_an_interpreter_must_exist(tmp_path, line):
+    values = {"CommandLine": line.format(tmp_path), "CurrentDirectory": str(tmp_path)}
+
+    assert examined(**values) == ([f"there is no file {tmp_path}/app.py on this node"], [])
+    (tmp_path / "app.py").touch()
+    assert examined(**values) == ([], [])
+
+
+@pytest.mark.parametrize(
+    "line", ["python3 -m app x.py", "python3 -uc pass", "python3 -", "python3", "sh -ec x.sh", "sh -s x", "touch x.py"]
+)
+def test_other_arguments_are_not_taken_for_scripts(line):
+    assert examined(CommandLine=line) == ([], [])
+
+
+def test_a_script_may_come_with_a_disk_or_be_a_configuration_file():
+    written = ConfigFile(path="/opt/shop/app.py", content="pass").item
+
+    assert examined(DISK, CommandLine="python3 /srv/data/app.py") == ([], ["/srv/data/app.py"])
+    assert examined(CommandLine="python3 app.py", CurrentDirectory="/opt/shop", ConfigFiles=(written,)) == ([], [])
+
+
+def test_the_scripts_of_checks_and_scheduled_tasks_must_exist():
+    task = {"CommandLine": "sh job.sh", "CurrentDirectory": "/opt/shop", "Schedule": "* * * * *"}
+    reply = answer({"ask": "drill", "resources": [["Scheduled Task", task | {ABSENT_PATHS: []}, False]]})
+
+    assert "there is no file /opt/shop/job.sh on this node" in reply["found"][0][0]
+    assert "there is no directory /opt/shop on this node" in reply["found"][0][0]
+    assert examined(CommandLine="true", LivenessCheck="sh /opt/ok.sh")[0] == [
+        "there is no file /opt/ok.sh on this node"
+    ]

@@ -210,3 +210,25 @@ def test_adding_an_entry_does_not_lift_the_restriction_of_another(cluster, type_
 def test_a_denial_cannot_be_listed_where_it_has_no_effect(cluster):
     create(cluster, "NFS Share", "Access=192.0.2.0/28,deny,F,192.0.2.0/24,grant,C")
     assert "192.0.2.0/28" in cluster("res R /priv Access=192.0.2.0/24,grant,C,192.0.2.0/28,deny,F", status=87)
+
+
+@pytest.mark.parametrize(
+    ("rules", "warns"),
+    [
+        ("host all all all reject", True),
+        ("local all all peer,host all all 0.0.0.0/0 reject,host a a all md5", True),
+        ("host a a all md5,host all all all reject", False),
+        ("hostnossl all all all reject", False),
+    ],
+)
+def test_postgresql_rules_that_reject_every_client_cause_a_warning(cluster, rules, warns):
+    create(cluster, "PostgreSQL Copy")
+    assert warns == ("rejects every" in " ".join(cluster(f"res R /priv 'Access={rules}'").split()))
+
+
+def test_postgresql_rules_that_reject_every_client_can_be_corrected(cluster):
+    create(cluster, "PostgreSQL Copy", "'Access=host all all all reject'")
+
+    refusal = " ".join(cluster("res R /priv 'Access=host a a all md5'", status=87).split())
+    assert "end the list with 'host all all all reject'" in refusal
+    assert "pg_hba.conf" in cluster("res R /priv Access=")

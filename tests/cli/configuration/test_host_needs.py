@@ -57,3 +57,23 @@ def test_nfs_version_3_needs_its_fixed_ports(tmp_path):
     needs = node_needs(config, next(iter(config.nodes.values())), access.call_hook)
 
     assert {each.number for each in needs.ports if each.purpose == "N"} == {111, 2049, 4045, 20_048}
+
+
+def test_a_program_needs_the_ports_that_its_checks_reach_on_its_own_node(tmp_path):
+    access, socket = FakeAccess(), tmp_path / "admin.sock"
+    program = "/create /group:G '/type:Generic Application' /priv CommandLine=true"
+    with AdminServer(access, str(socket)):
+        for line in (
+            "group G /create",
+            "res IP /create /group:G '/type:IP Address' /priv Address=10.77.0.9 SubnetMask=255.255.255.0",
+            f"res A {program} ReadinessCheck=http://127.0.0.1:9000/health LivenessCheck=tcp://10.77.0.9:9001",
+            f"res B {program} ReadinessCheck=tcp://192.0.2.7:5432 LivenessCheck=true",
+        ):
+            done = run_cli(socket, shlex.split(line))
+            assert done.returncode == 0, done.stdout + done.stderr
+    config = access.config()
+
+    needs = node_needs(config, next(iter(config.nodes.values())), access.call_hook)
+
+    ports = {(port.address, port.number) for port in needs.ports if port.number != 7400}
+    assert ports == {("10.77.0.9", 9000), ("10.77.0.9", 9001)}

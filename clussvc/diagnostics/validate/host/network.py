@@ -52,7 +52,10 @@ def firewall_findings(facts: HostFacts, needs: Needs) -> Iterator[Problem]:
         text = f"The firewall has rules that validation cannot evaluate for {_listed(unsure)}."
         yield _FIREWALL.passed("not-checked", text, "If the nodes cannot reach each other, check those rules.")
     elif not closed and not incomplete:
-        text = f"No port that the cluster needs is closed in {' or '.join(sorted(names))}."
+        text = (
+            f"The ports {_numbers(needs.ports)} are not closed in {' or '.join(sorted(names))}. "
+            "Other ports, and rules for particular clients, were not checked."
+        )
         yield _FIREWALL.passed("firewall", text if names else "No firewall rule filters incoming connections.")
 
 
@@ -106,6 +109,13 @@ def _remedy(name: str, command: str, option: str, ports: Sequence[Port]) -> str:
 
 def _listed(ports: Sequence[Port]) -> str:
     return ", ".join(dict.fromkeys(f"{each.protocol.upper()} port {each.number} ({each.purpose})" for each in ports))
+
+
+def _numbers(ports: Sequence[Port]) -> str:
+    numbers: dict[str, list[str]] = {}
+    for protocol, number in sorted({(port.protocol, port.number) for port in ports}):
+        numbers.setdefault(protocol.upper(), []).append(str(number))
+    return " and ".join(f"{protocol} {', '.join(listed)}" for protocol, listed in numbers.items())
 
 
 def _interface_for(interfaces: Sequence[Interface], address: str) -> Interface | None:

@@ -40,6 +40,7 @@ REWORD_AFTER_S: Final = 5.0
 ALIVE_STATUSES: Final = (401, 403, 429)
 ALIVE_EXITS: Final = (os.EX_TEMPFAIL, os.EX_NOPERM)
 """Answers of a program that is busy or refuses the check. A restart would not help it."""
+_LOOPBACK: Final = re.compile(r"localhost|127(\.\d+){3}|0\.0\.0\.0|::1?")
 _REFUSED_WARNING: Final = "liveness-refused"
 _HTTP_OPTIONS: Final[Values] = {
     "ExpectStatus": "200-399",
@@ -89,10 +90,23 @@ def parse_check(values: Values, name: str) -> Check | None:
         raise ValueError(f"{name}: {error}") from None
 
 
-def check_programs(values: Values) -> list[str]:
-    """Return the programs that the checks run."""
+def check_commands(values: Values) -> list[list[str]]:
+    """Return the commands that the checks run."""
     parsed = (parse_check(values, name) for name in (READINESS_CHECK, LIVENESS_CHECK))
-    return [check.argv[0] for check in parsed if isinstance(check, _ProgramCommand)]
+    return [check.argv for check in parsed if isinstance(check, _ProgramCommand)]
+
+
+def checked_ports(values: Values, own_addresses: Sequence[str]) -> list[int]:
+    """Return the ports to which the checks connect at a loopback address or one of ``own_addresses``."""
+    ports = set()
+    for name in (READINESS_CHECK, LIVENESS_CHECK):
+        try:
+            check = parse_check(values, name)
+        except ValueError:
+            continue  # Validation reports it.
+        if isinstance(check, TcpCheck) and (check.host in own_addresses or _LOOPBACK.fullmatch(check.host)):
+            ports.add(check.port)
+    return sorted(ports)
 
 
 def _shows_life(check: Check) -> bool:

@@ -17,14 +17,15 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.programs import ENVIRONMENT, RELOAD_SIGNAL
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change
+from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.sdk.foreign_processes import running_command
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application import settings
-from clussvc.resources.types.application.checks import ProgramChecks, check_programs
+from clussvc.resources.types.application.checks import ProgramChecks, check_commands, checked_ports
 from clussvc.resources.types.application.file_writer import write_files
+from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.application.settings import Values, in_directory, text_of
 from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
 from clussvc.resources.types.needs import forbidden, missing
@@ -32,6 +33,8 @@ from clussvc.resources.value_rules import check_absolute
 
 FAILOVER_GRACE_MS: Final = 10_000
 """Grace period of a stop that follows a failure. A planned stop has StopTimeout, or else the pending timeout."""
+DEFAULT_ENVIRONMENT: Final = {"PYTHONUNBUFFERED": "1"}
+"""Python buffers output that does not go to a terminal, so ``print`` would not reach the resource's log."""
 
 
 class GenericApplication(ResourceType):
@@ -84,9 +87,19 @@ class GenericApplication(ResourceType):
         return command_line_verdicts(change)
 
     @classmethod
+    def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
+        """Name the ports of the checks, which are the only ports of the program that the cluster knows."""
+        members = resource.cluster.resources(group=resource.group)
+        floating = [address for member in members for address in member.claimed("address")]
+        numbers = checked_ports(resource.values, [*floating, *node.addresses])
+        purpose = f"{resource.name}, if clients use the port of its check"
+        return HostNeeds(ports=tuple(OpenPort(number, purpose=purpose) for number in numbers))
+
+    @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
-        """Check that this node has the programs, the directory and the accounts, and can enforce the limits."""
-        programs = [_split(text_of(values, "CommandLine"))[0], *check_programs(values)]
+        """Check that this node has the programs, scripts, directory and accounts, and can enforce the limits."""
+        commands = [_split(text_of(values, "CommandLine")), *check_commands(values)]
+        programs = [argv[0] for argv in commands]
         accounts = [settings.account_of(values), *((file.owner, file.group) for _, file in files_in(values))]
         users, groups = (
             {name for name in names if name and not name.isdecimal()} for names in zip(*accounts, strict=True)
@@ -95,7 +108,9 @@ class GenericApplication(ResourceType):
         located = [path for path in dict.fromkeys(_locate(values, name) for name in programs) if path not in written]
         directory = in_directory(values, "")
         directories = [] if any(path.startswith(f"{directory}/") for path in written) else [directory]
-        lacking = missing(programs=located, directories=directories, users=users, groups=groups)
+        search_path = settings.environment_of(values).get("PATH")
+        scripts = {script_of(argv, directory, search_path) for argv in commands} - {"", *written}
+        lacking = missing(programs=located, files=sorted(scripts), directories=directories, users=users, groups=groups)
         return [
             *(lacking or forbidden(*settings.account_of(values), [*directories, *located])),
             *settings.unenforceable_limits(values),
@@ -196,7 +211,7 @@ class GenericApplication(ResourceType):
         user, group = settings.account_of(values)
         return {
             "folder": text_of(values, "CurrentDirectory") or "/",
-            "environment": settings.environment_of(values),
+            "environment": DEFAULT_ENVIRONMENT | settings.environment_of(values),
             "user": user,
             "group": group,
             "limits": {"nofile": values["OpenFilesLimit"]} if "OpenFilesLimit" in values else {},

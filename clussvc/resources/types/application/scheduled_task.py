@@ -20,6 +20,7 @@ from clussvc.resources.hooks.views import Change
 from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application.cron import CronSchedule
+from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.base import Process, Resource, ResourceType, text_property
 from clussvc.resources.types.needs import missing
 from clussvc.resources.value_rules import check_absolute
@@ -122,8 +123,15 @@ class ScheduledTask(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the program and the user exist."""
-        return missing(programs=shlex.split(str(values["CommandLine"]))[:1], users=filter(None, [str(values["User"])]))
+        """Check that the program, its script, the directory and the user exist."""
+        argv, directory = shlex.split(str(values["CommandLine"])), str(values.get("CurrentDirectory", ""))
+        script = script_of(argv, directory) if directory else ""
+        return missing(
+            programs=argv[:1],
+            files=filter(None, [script]),
+            directories=filter(None, [directory]),
+            users=filter(None, [str(values["User"])]),
+        )
 
     def online(self) -> None:
         """Resume the schedule from the run that the previous owner recorded."""

@@ -52,8 +52,8 @@ class TcpCheck(Check):
 
     def __init__(self, values: Values) -> None:
         super().__init__(values)
-        self._host, self._port = self._endpoint()
-        self._name = f"[{self._host}]:{self._port}" if ":" in self._host else f"{self._host}:{self._port}"
+        self.host, self.port = self._endpoint()
+        self._name = f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
         self._thread: threading.Thread | None = None
         self._socket: socket.socket | None = None
 
@@ -81,7 +81,7 @@ class TcpCheck(Check):
 
     def _connect(self) -> str:
         try:
-            with socket.create_connection((self._host, self._port), self.timeout_ms / 1000) as self._socket:
+            with socket.create_connection((self.host, self.port), self.timeout_ms / 1000) as self._socket:
                 return self._exchange(self._socket)
         except TimeoutError:
             return self._timed_out()
@@ -135,11 +135,11 @@ class HttpCheck(TcpCheck):
 
         url, name, text = self._url, str(self.values["HostName"]), str(self.values["ExpectText"])
         path = (url.path or "/") + (f"?{url.query}" if url.query else "")
-        with contextlib.closing(http.client.HTTPConnection(self._host, self._port)) as client:
+        with contextlib.closing(http.client.HTTPConnection(self.host, self.port)) as client:
             # TLS takes over the socket that it wraps, and the original must remain for the shutdown at the timeout.
             client.sock = connected.dup()
             if url.scheme == "https":
-                client.sock = self._tls.wrap_socket(client.sock, server_hostname=name or self._host)
+                client.sock = self._tls.wrap_socket(client.sock, server_hostname=name or self.host)
             try:
                 client.request("GET", path, headers={"Host": name or url.netloc, "Connection": "close"})
                 with client.getresponse() as response:

@@ -125,3 +125,12 @@ def test_a_rule_that_is_not_understood_closes_no_port():
     ((level, text, _),) = findings(Firewall(iptables={4: saved}))
 
     assert (level, "cannot evaluate" in text) == ("pass", True)
+
+
+def test_a_pass_names_the_ports_that_were_checked():
+    saved = "*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -p tcp --dport 9000 -j DROP\nCOMMIT\n"
+
+    ((level, text, _),) = findings(Firewall(iptables={4: saved}))
+
+    assert level == "pass"
+    assert "TCP 3343 and UDP 3343" in text and "Other ports" in text

@@ -343,3 +343,9 @@ def test_a_request_gets_the_result_of_a_new_attempt_long_before_the_interval(dri
     assert 3 == len((tmp_path / "attempts").read_text())  # A failing check keeps its interval.
     stop(driver, app)
     assert "its checks are not running" == result("fourth")
+
+
+def test_what_a_python_program_prints_is_not_held_in_its_buffer(driver):
+    line = shlex.join(["/usr/bin/python3", "-c", "import os; print('step', 1); os._exit(3)"])
+    user = {"User": "nobody"} if os.geteuid() == 0 else {}
+    assert failure_of(driver, spec("app", "Generic Application", CommandLine=line, **user)).endswith("step 1")
