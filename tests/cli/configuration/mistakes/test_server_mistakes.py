@@ -11,7 +11,7 @@ from clussvc.resources.types.network.network_load_balancing import NetworkLoadBa
 from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 
-SCRIPTS = Path(__file__).parents[3] / "resource_scripts"
+SCRIPTS = Path(__file__).parents[4] / "resource_scripts"
 
 
 @pytest.fixture
