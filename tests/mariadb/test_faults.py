@@ -68,32 +68,22 @@ def test_a_frozen_primary_is_replaced_before_a_query_times_out(database):
     database.wait_for_text("stopped by a signal", "events")
 
 
-def test_reset_master_fails_the_primary_and_commits_continue(database):
-    """A slow RESET MASTER can cost the acknowledger its place. The primary then restarts, and the others are cloned."""
-    primary, acknowledger, _ = nodes = database.settle()
-    for node in nodes:
+@pytest.mark.parametrize("mode", ["--no-strict", "--strict"])
+def test_after_reset_master_the_primary_restarts_and_the_replicas_are_cloned(database, mode):
+    """RESET MASTER acknowledges the commits that wait for a replica, so a failover could lose them."""
+    primary, *replicas = database.settle()
+    database.command("replica", "durability", "DB", mode, "--force")
+    for node in (primary, *replicas):
         database.remove_kept(node)
     with database.writing():
         database.run_sql(primary, "RESET MASTER")
         database.wait_for_text("RESET MASTER", "events")
-    assert database.kept(acknowledger if database.state()["node"] == primary.name else primary)
-    for node in nodes:
-        database.remove_kept(node)
-
-
-def test_after_reset_master_without_a_successor_the_replicas_are_cloned(database):
-    primary, *replicas = database.settle()
-    database.command("replica", "configure-node", "DB", replicas[1].name, "--never-synchronous", "--force")
-    database.command("replica", "configure-node", "DB", replicas[0].name, "--never-synchronous", "--force")
-    wait_until(lambda: database.state()["in_step"] == [primary.name], "no replica is in sync")
-    with database.writing():
-        for node in replicas:
-            database.remove_kept(node)
-        database.run_sql(primary, "RESET MASTER")
+        if mode == "--strict":
+            database.wait_for_text("--no-strict", "status")
+            database.command("replica", "durability", "DB", "--no-strict", "--force")
         wait_until(lambda: all(database.kept(node) for node in replicas), "the replicas are cloned")
-        for node in replicas:
-            database.wait_for_result(node, "SELECT COUNT(*) > 0 FROM shop.numbers", "1")
-        database.command("resource", "set", "DB Replica", "NeverSynchronous=")
+    assert primary.name == database.state()["node"]
+    assert not database.kept(primary)
     for node in replicas:
         database.remove_kept(node)
 

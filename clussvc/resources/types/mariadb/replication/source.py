@@ -54,6 +54,7 @@ class ReplicationSource:
         self._released = 0
         self._stranger_check_s = 0.0
         self._logged = server.logged(self._sql)
+        self._was_erased = False
         self._confirmed: dict[str, int] = {}
         self.watchdog = Watchdog(resource, server, self._awaited_progress)
 
@@ -100,6 +101,9 @@ class ReplicationSource:
         """Poll the server and the replicas' nodes."""
         written = self._meter.written()
         position = self._position()
+        if position is None:
+            self._fail_once_alone()
+            return Observation(written=written)
         if self.rule.replicas and self._server.layout.is_full:
             # The replica cannot get a half-written transaction. It must stay in sync, to take over.
             raise ClusterError("disk-full", "the primary's disk is full")
@@ -124,20 +128,28 @@ class ReplicationSource:
         connecting = self._links.keys() - reports.keys()
         return Observation(written=written, replicas=replicas, connecting=connecting, has_rule=self._check(received))
 
-    def _position(self) -> History:
-        """Return the server's position. Fail it if its history was erased, because it then uses its GTIDs again."""
+    def _position(self) -> History | None:
+        """Return the server's position, or None once its history was erased, because it then uses its GTIDs again."""
         logged = self._server.logged(self._sql)
-        if not logged.contains(self._logged) and not self._is_over:
-            problem = "the primary's GTID history was erased, for example by RESET MASTER. Use PURGE BINARY LOGS"
-            try:
-                self._server.layout.reset_mark.touch()
-                sync_path(self._server.layout.data)
-            finally:
+        self._was_erased |= not logged.contains(self._logged)
+        self._logged = logged
+        return None if self._was_erased else logged.position
+
+    def _fail_once_alone(self) -> None:
+        """Fail a server whose history was erased, as soon as no replica can be promoted in its place.
+
+        RESET MASTER acknowledges the commits that wait for a replica, so only this server is sure to have them.
+        """
+        problem = "the primary's GTID history was erased, for example by RESET MASTER. Use PURGE BINARY LOGS"
+        if self._is_over:
+            return
+        try:
+            self._server.layout.reset_mark.touch()
+            sync_path(self._server.layout.data)
+        finally:
+            if not self.rule.replicas:
                 self._resource.failed(problem)
                 self._server.kill()
-            raise ClusterError("not-permitted", problem)
-        self._logged = logged
-        return logged.position
 
     def _awaited_progress(self) -> dict[str, int] | None:
         return {node: self._confirmed.get(node, 0) for node in self.rule.replicas} or None
@@ -204,7 +216,7 @@ class ReplicationSource:
         """End the wait of commits that the acknowledger has. It does not repeat an acknowledgement that was lost."""
         waiting = self._sql.query(WAITING)
         position = self._position()
-        if not any(history.contains(position) for history in received):
+        if position is None or not any(history.contains(position) for history in received):
             return
         for row in waiting:
             self._released += 1
