@@ -7,14 +7,17 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from clussvc.diagnostics.validate.host.facts import Needs
+from clussvc.diagnostics.validate.host.facts import HostFacts, Needs
 from clussvc.diagnostics.validate.host.needs import admin_ports, node_needs, node_ports
+from clussvc.diagnostics.validate.host.network import firewall_findings
 from clussvc.diagnostics.validate.host.report import machine_report
 from clussvc.diagnostics.validate.rows import finding_row
 from clussvc.fencing.self_fence import parse_methods
 from clussvc.linux.host.inspection import inspect_host
+from clussvc.linux.host.networking import read_firewall, read_interfaces
 from clussvc.linux.host.reading import HostReader
 from clussvc.model.config import Config, Node
+from clussvc.model.problems import Level
 from clussvc.resources.hooks.calls import CallHook
 from clussvc.resources.hooks.results import HostServer
 from clussvc.resources.sdk import apparmor
@@ -30,6 +33,17 @@ def check_node(config: Config, node: Node, file: NodeConfig, call_hook: CallHook
     ports = (*needs.ports, *admin_ports(node.addresses[0], file.admin_port))
     needs = replace(needs, ports=ports, watchdog=watchdog, fenced=needs.fenced or bool(methods))
     return _reply(needs, missing_rules(needs.servers.values(), file.run))
+
+
+def check_group_ports(config: Config, node: Node, groups: Sequence[str], call_hook: CallHook) -> dict[str, Any]:
+    """Check only whether the firewall of a running node blocks a port of these groups."""
+    ports = node_needs(config, node, call_hook, groups).ports
+    if not ports:
+        return {}
+    host = HostReader()
+    facts = HostFacts(firewall=read_firewall(host), interfaces=read_interfaces(host))
+    findings = firewall_findings(facts, Needs(ports=ports))
+    return {"host_findings": [finding_row(finding) for finding in findings if finding.level is not Level.PASS]}
 
 
 def check_candidate(peers: Mapping[str, Sequence[str]], port: int) -> dict[str, Any]:

@@ -237,5 +237,6 @@ def test_a_change_that_was_reverted_is_not_offered_for_an_undo(cluster):
     cluster("res APP /priv CommandLine=/bin/false", "res APP /priv CommandLine=/bin/true")
     revert, change, *_ = cluster("explain APP /changes").splitlines()
     assert change.endswith(f"Event {revert.partition('config undo ')[2]} has undone this.")
+    assert ("reverted an earlier change" in revert, "reverted an earlier change" in change) == (True, False)
     again = cluster("res APP /priv CommandLine=/bin/false", "explain APP /changes").splitlines()
     assert "has undone" not in again[0] + again[2]

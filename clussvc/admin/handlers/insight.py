@@ -15,7 +15,7 @@ from clussvc.admin.checks.targets import check_others, recheck_unready
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers
 from clussvc.admin.handlers.support.evidence import EvidenceCollector, Sections
-from clussvc.admin.handlers.support.probes import probe_cluster, probe_groups, with_hosts
+from clussvc.admin.handlers.support.probes import probe_cluster, probe_groups, with_firewalls, with_hosts
 from clussvc.admin.roles import Role
 from clussvc.admin.views.health import assess, assess_with_history, recent_tolerance
 from clussvc.api.requests import encoded
@@ -229,9 +229,10 @@ class InsightHandler(Handler):
         others = past.by_relevance(past.settings_changed(entries, creations=True), failing, suspects)
         undos = Undos(self._evidence.newest(replace(UNDOS, until_ms=at_ms)))
         changes = [past.describe_suspect(suspect) for suspect in suspects]
+        reverts = {past.reverted_by(entry, change, entries) for entry, change in others[: 2 * SHOWN_MAX]}
         for entry, change in others[:SHOWN_MAX]:
             undone_by = undos.undone_by(entry.cursor) or past.reverted_by(entry, change, entries)
-            changes.append(past.describe_change(entry, change, undone_by))
+            changes.append(past.describe_change(entry, change, undone_by, is_revert=entry.cursor in reverts))
         if isinstance(target, Group | Resource):
             names += operations.related_names(self.config, target)
         requests = self._evidence.newest(Selection(objects=names, names=operations.EVENTS, until_ms=at_ms))
@@ -284,6 +285,8 @@ class InsightHandler(Handler):
         config, is_administrator = self.config, self.caller.role is Role.ADMINISTRATOR
         if groups:
             probes = probe_groups(self.access, config, [self.group(name).id for name in groups])
+            if with_slow_probes:
+                probes = with_firewalls(self.access, config, probes)
         else:
             probes = probe_cluster(self.access, config, with_devices=is_administrator)
             if with_slow_probes:

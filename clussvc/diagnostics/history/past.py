@@ -91,7 +91,7 @@ def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record 
 def _describe_moves(group: str, outage: Outage) -> list[str]:
     moves = [each.record.message for each in outage.steps if each.record.name == "group.moved"]
     if len(moves) > MOVES_MAX:
-        return [*moves[:2], f"{group} then moved {len(moves) - 3} more times before its last move.", moves[-1]]
+        return [*moves[:2], f"{group} made {len(moves) - 3} further moves, which are not listed.", moves[-1]]
     return moves or [f"{group} has not moved."]
 
 
@@ -306,7 +306,13 @@ def _is_whole_object(change: ValueChange) -> bool:
 
 
 def describe_change(
-    entry: HistoryEntry, change: ValueChange, undone_by: int = 0, *, with_undo: bool = True, lead: str = ""
+    entry: HistoryEntry,
+    change: ValueChange,
+    undone_by: int = 0,
+    *,
+    with_undo: bool = True,
+    is_revert: bool = False,
+    lead: str = "",
 ) -> str:
     """Describe who changed what, when and why, with the command that undoes it or the event that has undone it."""
     author, name = entry.record.author, change.name.removeprefix(PRIVATE)
@@ -322,6 +328,8 @@ def describe_change(
     if undone := undone_change(entry.record):
         reason = f", which undid change {undone}{reason if author.why else ''}"
     sentence = f"{lead}{author.who} {what} at {format_time(entry.at_ms)}{reason}."
+    if is_revert and not undone:
+        sentence += " That reverted an earlier change."
     if undone_by:
         return f"{sentence} Event {undone_by} has undone this."
     return advice(f"{sentence} Undo:", "config undo", event=str(entry.cursor)) if undoable and with_undo else sentence

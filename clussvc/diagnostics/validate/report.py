@@ -22,7 +22,7 @@ from clussvc.global_update.instances import with_replica_groups
 from clussvc.model.problems import Level, Problem
 
 _REFUTED_BY: Final = {
-    "node-ready": ("resource-failed", "second-copy"),
+    "node-ready": ("resource-failed", "second-copy", "firewall"),
     "network-works": ("link-failed", "query-failed"),
     "paths-measured": ("query-failed",),
     "failure-tolerated": ("node-indispensable",),
@@ -44,6 +44,7 @@ def validate(assessment: Assessment) -> list[Problem]:
     results += _check_groups(snapshot)
     if not wanted:
         results += _check_cluster(snapshot)
+    results += host_findings(snapshot.probes.hosts, [node.name for node in config.nodes.values() if node.up])
     faults = [problem for problem in results if problem.level is not Level.PASS]
     return worst_first(problem for problem in results if not _is_refuted(problem, faults))
 
@@ -74,9 +75,13 @@ def _check_cluster(snapshot: Snapshot) -> Iterator[Problem]:
     yield from redundancy.failure_findings(snapshot)
     yield from redundancy.site_findings(config)
     yield from path_findings(probes.paths, config.timing.lease_ms)
-    yield from host_findings(probes.hosts, [node.name for node in config.nodes.values() if node.up])
 
 
 def _is_refuted(check: Problem, faults: Sequence[Problem]) -> bool:
     codes = _REFUTED_BY.get(check.code)
-    return codes is not None and any(fault.code in codes and check.node in ("", fault.node) for fault in faults)
+    return codes is not None and any(fault.code in codes and check.node in ("", *_nodes(fault)) for fault in faults)
+
+
+def _nodes(problem: Problem) -> list[str]:
+    """Return the nodes of a problem. A host finding lists all that share it."""
+    return problem.node.split(", ")

@@ -5,6 +5,7 @@
   =========  =========================================================================================================
   machine    hardware and system, disk speed, warnings, and the fence devices that do not respond
   host       the ``host_findings`` about the operating system; see :mod:`clussvc.setup.host_check`
+  firewall   the ``host_findings`` about blocked ports of the ``groups``
   release    the release that ``runs``, and the one that is ``installed``
   keys       see :mod:`clussvc.service.pki.key_rotation`
   restart    see :mod:`clussvc.service.hot_restart`
@@ -187,6 +188,7 @@ class NodeQueries:
             "ways": self._test_paths,
             "machine": self._machine,
             "host": self._host,
+            "firewall": self._firewall,
             "agents": answer_agents,
             "ready": self._ready,
             "preflight": self._preflight,
@@ -239,6 +241,13 @@ class NodeQueries:
 
         config = self._access.config()
         return check_node(config, config.nodes[self._access.node_id()], self._node_config, self._access.call_hook)
+
+    def _firewall(self, question: Payload) -> Payload:
+        from clussvc.setup.host_check import check_group_ports
+
+        config = self._access.config()
+        node = config.nodes[self._access.node_id()]
+        return check_group_ports(config, node, question["groups"], self._access.call_hook)
 
     def _disks(self) -> set[str]:
         config = self._access.config()

@@ -77,6 +77,13 @@ def with_hosts(access: ClusterAccess, probes: Probes, *, with_paths: bool) -> Pr
     return replace(probes, hosts=access.inquire({"topic": "host"}))
 
 
+def with_firewalls(access: ClusterAccess, config: Config, probes: Probes) -> Probes:
+    """Add the one host check that concerns the probed groups. Nodes of earlier releases do not know the query."""
+    answers = access.inquire({"topic": "firewall", "groups": with_replica_groups(config, probes.groups)})
+    # The query "ready" reports unreachable nodes.
+    return replace(probes, hosts={name: answer for name, answer in answers.items() if "silent" not in answer})
+
+
 def host_statuses(access: ClusterAccess, resource: Resource, properties: NlbProperties | None) -> Answers:
     """Query a farm's host on this node and on the others that are up. The status is empty if a host gives none.
 

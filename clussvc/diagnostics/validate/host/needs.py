@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from clussvc.diagnostics.validate.host.facts import Needs, Port
@@ -27,19 +27,21 @@ def admin_ports(address: str, port: int) -> list[Port]:
     return [Port(protocol="tcp", number=port, purpose="remote administration", address=address)] if port else []
 
 
-def node_needs(config: Config, node: Node, call_hook: CallHook) -> Needs:
-    """Return the needs of the cluster's protocols, and of the resources that the node may own."""
+def node_needs(config: Config, node: Node, call_hook: CallHook, groups: Collection[str] = ()) -> Needs:
+    """Return the needs of the cluster's protocols and the resources that the node may own, or only of ``groups``."""
     cluster = ClusterView(config)
     resources = [
         each
         for each in config.resources.values()
         if each.instance_of is None and (each.possible_owners is None or node.id in each.possible_owners)
+        if not groups or each.group in groups
     ]
     floating: dict[str, list[str]] = {}
     for resource in resources:
         if has_capability(config, resource, Capability.FLOATING_ADDRESS):
             floating.setdefault(resource.group, []).extend(ResourceView(cluster, resource).claimed("address"))
-    ports, unknown = list(_cluster_ports(config, node)), {}
+    ports = [] if groups else list(_cluster_ports(config, node))
+    unknown: dict[str, str] = {}
     units: dict[str, str] = {}
     servers: dict[str, HostServer] = {}
     packages: dict[str, str] = {}

@@ -20,7 +20,7 @@ def hba_openings(old: Values, new: Values) -> Iterator[Verdict]:
     before, after = _rules(old), _rules(new)
     if after != before and (rejection := _total_rejection(after)):
         reason = f"{rejection!r} rejects every client that connects over the network"
-        yield Verdict.doubt("Access", f"{reason}; put rules that admit your clients before it, or set Access=")
+        yield Verdict.doubt("Access", f"{reason}; put rules that admit your clients first, or clear it with 'Access='")
     if not after and any("reject" in rule for rule in before) and not _total_rejection(before):
         remedy = "keep those rules, or first change 'reject' in them to 'scram-sha-256' and then remove them"
         yield opening("Access", f"without it, pg_hba.conf could admit the clients that it rejects; {remedy}")
