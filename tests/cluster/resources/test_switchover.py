@@ -19,6 +19,7 @@ from tests.cluster.resources.replication_support import DATA, NEEDS_POSTGRESQL
 from tests.cluster.resources.test_promoted_agents import HOME, must, needs
 from tests.cluster.timing import LONG_LEASE
 from tests.lab.replicated_database import GROUP, Database
+from tests.mariadb import support as mariadb
 from tests.waiting import wait_until
 
 SCRIPT = f"""
@@ -47,6 +48,7 @@ class Promoted:
     """A service whose replicas a Leadership promotes."""
 
     primary_type, replica_type = "Leadership", "OCF Agent"
+    primary_name = "Lead"
 
     def create(self, cluster):
         cluster.form(LONG_LEASE)
@@ -86,6 +88,7 @@ class MariaDB(Promoted, agents.MariaDB):
 
 class PostgreSQL:
     primary_type, port, pid_file = "PostgreSQL Leader", 5432, f"{DATA}/postmaster.pid"
+    primary_name = f"{GROUP} Leader"
 
     def create(self, cluster):
         self.database = Database(cluster.lab, cluster=cluster)
@@ -103,7 +106,29 @@ class PostgreSQL:
         must(node, f"kill -STOP {self.database.query(node, 'select pid from pg_stat_wal_receiver')}")
 
 
+class ReplicatedMariaDB:
+    primary_type, port, pid_file = "MariaDB Primary", 3306, f"{mariadb.FOLDER}/run/mariadb.pid"
+    primary_name = f"{GROUP} Primary"
+
+    def create(self, cluster):
+        self.database = mariadb.Database(cluster.lab, group=GROUP)
+        cluster.form(LONG_LEASE)
+        self.database.create(f"address={mariadb.ADDRESS}/24")
+        self.database.command("replica", "durability", GROUP, "--async", "--force")
+
+    def write(self, node, number):
+        return not self.database.run_sql(node, f"INSERT INTO shop.numbers VALUES ({number})").returncode
+
+    def read(self, node):
+        return self.database.run_sql(node, "SELECT n FROM shop.numbers ORDER BY n").stdout.split()
+
+    def break_replication(self, node):
+        conflict = f"INSERT INTO shop.numbers VALUES ({len(self.written)})"
+        self.database.sql(node, f"SET sql_log_bin = 0, tx_read_only = 0; {conflict}")
+
+
 SERVICES = [
+    pytest.param(ReplicatedMariaDB, id="mariadb-ha", marks=mariadb.NEEDS_MARIADB),
     pytest.param(PostgreSQL, id="postgresql", marks=NEEDS_POSTGRESQL),
     pytest.param(Redis, id="redis", marks=needs("redis-server")),
     pytest.param(MariaDB, id="mariadb", marks=needs("mariadbd", "bc")),
@@ -179,11 +204,11 @@ def service(request):
         service.create(service.cluster)
         for node in lab.nodes:
             must(node, f"cat >/run/gate.py <<'END'\n{GATE}\nEND")
-        command, primary = service.cluster.command, "Lead" if isinstance(service, Promoted) else f"{GROUP} Leader"
+        command = service.cluster.command
         command(
             "res", "Gate", "/create", f"/group:{GROUP}", "/type:Generic Script", "/priv", "ScriptFilepath=/run/gate.py"
         )
-        command("res", "Gate", f"/adddep:{primary}")
+        command("res", "Gate", f"/adddep:{service.primary_name}")
         command("res", "Gate", "/online", "/wait:60")
         yield service
 
