@@ -108,6 +108,7 @@ missing_for_all_tests() {
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
     command -v bc >/dev/null || printf '%s\n' bc
+    command -v upsd >/dev/null || printf '%s\n' nut-server
     if [[ ! -r $axe_core ]]; then
         command -v npm >/dev/null || printf '%s\n' npm
         printf '%s\n' axe-core
