@@ -125,8 +125,11 @@ class Machine:
 
     def run(self, *words: str, check: bool = False) -> subprocess.CompletedProcess[str]:
         """Run a command on the machine and wait for it."""
+        # A shutdown briefly stops all processes. As their parent, nsenter would stop too, and then block the reboot
+        # because it never reaps them. timeout(1) without a limit only waits.
+        parent = ("--no-fork", "timeout", "--foreground", "0")
         return subprocess.run(
-            [*self.enter_command(), *words],
+            [*self.enter_command(), *parent, *words],
             check=check, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, env={**os.environ, "LC_ALL": "C"},
         )  # fmt: skip
 
