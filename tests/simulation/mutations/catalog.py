@@ -56,7 +56,6 @@ from clussvc.groups.planning import failover_policy
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.membership import fencing as fencing_rules
 from clussvc.membership import regroup
-from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.fencing import FenceCoordinator, FenceOrder, _Attempt
 from clussvc.membership.heartbeat import HeartbeatTable, ReceivedHeartbeat, _Peer
 from clussvc.model import reports
@@ -461,12 +460,8 @@ def _one_device_each(config: Config, node: NodeId) -> list[tuple[object, ...]]:
 _declare_down = regroup.declare_down
 
 
-def _declare_down_by_silence(
-    config: Config, table: HeartbeatTable, *, node: NodeId, failure_quorum: FailureQuorum, now_ms: int
-) -> tuple[NodeDown, ...]:
-    return _declare_down(
-        replace(config, fencing_required=False), table, node=node, failure_quorum=failure_quorum, now_ms=now_ms
-    )
+def _declare_down_by_silence(config: Config, *arguments, **options) -> tuple[NodeDown, ...]:
+    return _declare_down(replace(config, fencing_required=False), *arguments, **options)
 
 
 # --- parallel groups ----------------------------------------------------------------------------------------------

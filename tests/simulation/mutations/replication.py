@@ -65,7 +65,7 @@ def _mutation(name, description, *changes, mode="all", caught_as="commits"):
         caught_as=frozenset({caught_as}),
         broken=broken_by(*changes),
         scenario=lambda seed: replace(draw(seed), copies=True, durability=mode),
-        seeds_max=20,
+        seeds_max=60,
     )
 
 
