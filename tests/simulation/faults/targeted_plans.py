@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from clussvc.core.actions import Propose
 from clussvc.core.events import ProposalFailed, ProposalFailure
-from clussvc.global_update.updates import Batch, GroupReleased, NodeDown, NodeUp
+from clussvc.global_update.updates import Batch, GroupReleased, NodeDown, NodeUp, Update
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
 from tests.simulation.components import administrator as admin
@@ -174,6 +174,24 @@ class FaultScript:
         self.world.crash_service(machine.name)
         self.at(after_ms, lambda: self.world.start(machine.name))
 
+    def before_admission(self, machine: Machine, action: Callable[[], None]) -> None:
+        """Run an action just before the next admission of a machine reaches the log, unless the faults are over."""
+        original = self.world.log.propose
+        pending = [action]
+
+        def propose(proposer: Machine, proposal: Propose) -> None:
+            admitted = [update.node for update in _updates(proposal) if isinstance(update, NodeUp)]
+            if pending and machine.id in admitted and not self.injector.over:
+                pending.pop()()
+            original(proposer, proposal)
+
+        self.world.log.propose = propose  # type: ignore[method-assign]  # the log of this run only
+
+
+def _updates(action: Propose) -> tuple[Update, ...]:
+    update = action.proposal.update
+    return update.updates if isinstance(update, Batch) else (update,)
+
 
 def _ids(pairs: tuple[tuple[Machine, Machine], ...]) -> set[tuple[NodeId, NodeId]]:
     return {(one.id, other.id) for one, other in pairs}
@@ -190,15 +208,22 @@ def _streams_recover_late(injector: FaultInjector, step: Step) -> None:
 
 
 def _admission_is_read_late(injector: FaultInjector, step: Step) -> None:
-    """Restart a service, and isolate it after it is admitted but before it reads that, until it is declared down."""
+    """Restart a service, and isolate it after it is admitted but before it reads that, until it is declared down.
+
+    A node requests admission only while it follows the log, so its streams are cut when the admission is proposed.
+    """
     fault = FaultScript(injector, step)
     _, restarted, *_ = fault.roles
     links = fault.all_links(restarted)
-    fault.cut_streams(*links)
+
+    def isolate() -> None:
+        fault.cut_streams(*links)
+        fault.at(step.for_ms, lambda: fault.cut(*links))
+        fault.at(step.for_ms + 1_100, lambda: fault.heal(*links))
+        fault.at(step.for_ms + 1_600, lambda: fault.heal_streams(*links))
+
+    fault.before_admission(restarted, isolate)
     fault.restart_service(restarted, 20)
-    fault.at(step.for_ms, lambda: fault.cut(*links))
-    fault.at(step.for_ms + 1_100, lambda: fault.heal(*links))
-    fault.at(step.for_ms + 1_600, lambda: fault.heal_streams(*links))
 
 
 def _restarted_behind_a_firewall(injector: FaultInjector, step: Step) -> None:
@@ -212,17 +237,20 @@ def _restarted_behind_a_firewall(injector: FaultInjector, step: Step) -> None:
 
 
 def _slow_report(injector: FaultInjector, step: Step) -> None:
-    """Delay a voter's reports to the coordinator. Then cut a node off from the voter, and later from the
-    coordinator.
+    """Delay a voter's reports, so that its past silence seems to coincide with a later one at two other voters.
+
+    The node keeps its lease throughout, from that voter and the fifth. A node that has released its resources could be
+    declared down without any silence.
     """
     fault = FaultScript(injector, step)
-    coordinator, reporter, node = fault.roles[:3]
-    late_ms = 250
+    coordinator, reporter, node, other = fault.roles[:4]
+    late_ms = 750
+    later_links = (node, coordinator), (node, other)
     fault.network.slow_ms[reporter.id, coordinator.id] = late_ms
-    fault.at(600, lambda: fault.cut((node, reporter)))
-    fault.at(600 + late_ms - 50, lambda: fault.cut((node, coordinator)))
-    fault.at(600 + step.for_ms, lambda: fault.heal((node, reporter)))
-    fault.at(2_000, lambda: fault.heal((node, coordinator)))
+    fault.cut((node, reporter))
+    fault.at(late_ms, lambda: fault.cut(*later_links))
+    fault.at(step.for_ms, lambda: fault.heal((node, reporter)))
+    fault.at(2_000, lambda: fault.heal(*later_links))
     fault.at(2_500, fault.network.slow_ms.clear)
 
 
@@ -332,9 +360,8 @@ def _late_proposals(injector: FaultInjector, step: Step) -> None:
     in_time = world.log.propose
 
     def propose(machine: Machine, action: Propose) -> None:
-        update = action.proposal.update
-        parts = update.updates if isinstance(update, Batch) else (update,)
-        if injector.over or rng.random() < 0.4 or not any(isinstance(each, _DELAYED_UPDATES) for each in parts):
+        delayable = any(isinstance(update, _DELAYED_UPDATES) for update in _updates(action))
+        if injector.over or rng.random() < 0.4 or not delayable:
             in_time(machine, action)
             return
         lost = ProposalFailed(

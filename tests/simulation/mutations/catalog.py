@@ -707,7 +707,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         description="A reported silence is assumed to last until the report arrives, however old the report is.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((HeartbeatTable, "_record_silences", _silence_until_reception)),
-        scenario=repeated("slow report", every_ms=4_500, for_ms=(850, 950)),
+        scenario=repeated("slow report", every_ms=4_500, for_ms=(900, 1_000), nodes=5),
         seeds_max=10,
     ),
     Mutation(
