@@ -37,12 +37,14 @@ from clussvc.model.reports import Severity
 
 _PLANS: Final = ("group.moving", "group.stopping", "group.restarting", "resource.restarting", "node.stopping")
 _REMOVALS: Final = ("resource.wanted_offline", "resource.deleted", "group.wanted_offline", "group.instance_removed")
+_START_REQUESTS: Final = ("group.wanted_online", "resource.wanted_online")
+_STATES: Final = ("resource.online", "resource.offline", "resource.failed")
 _STARTING: Final = ("group.moved", "group.placed", "resource.online")
 REPLAYED: Final = (
     *(*LOSSES, *_PLANS, *_REMOVALS, NODE_OUTAGE, CLUSTER_OUTAGE),
     *(CUT_OFF, RECONNECTED),
     *("group.moved", "group.placed", "group.released", "group.online", "group.created", "group.deleted"),
-    *("resource.online", "resource.offline", "resource.failed"),
+    *(*_START_REQUESTS, *_STATES),
 )
 """The events that decide when a group was down."""
 
@@ -142,6 +144,9 @@ class GroupHistory:
         self._plan: list[HistoryEntry] = []
         self._alive_ms = 0
         """When a resource last came online."""
+        self._resources = resources
+        self._stopped: dict[str, bool] = {}
+        """The resources that were requested to go offline, and whether a later report shows them online."""
         self._entries = entries
         self._networks = networks or {}
         self._cut_off: dict[tuple[str, str], HistoryEntry] = {}
@@ -173,6 +178,11 @@ class GroupHistory:
         if record.name in _REMOVALS and self.online and self.open is None:
             self._anticipate_loss(entry)
         self._track_deletion(entry)
+        if record.name in _STATES and record.object in self._stopped:
+            # The owner sent this report before it read the request, or while it was stopping the resource.
+            self._stopped[record.object] = record.name == "resource.online"
+            return
+        self._track_requests(record)
         if (outage := self.open) is not None:
             outage.steps.append(entry)
             missing = outage.missing
@@ -206,6 +216,21 @@ class GroupHistory:
             self.last_request = entry
         if outage is not None and not missing:
             self._plan = [each for each in self._plan if each.record.name in ("group.moving", "node.stopping")]
+
+    def _track_requests(self, record: Record) -> None:
+        match record.name:
+            case "group.wanted_offline":
+                self._stopped = dict.fromkeys(self._resources, False)
+            case "resource.wanted_offline":
+                self._stopped |= dict.fromkeys((record.object, *(each.object for each in record.changes)), False)
+            case "resource.deleted":
+                self._stopped.pop(record.object, None)
+            case "group.online":
+                # Setting PersistentState starts a resource without a request in the history.
+                self.online |= {name for name, is_online in self._stopped.items() if is_online}
+                self._stopped = {}
+            case name if name in _START_REQUESTS:
+                self._stopped = {}
 
     def _track_service(self, entry: HistoryEntry) -> None:
         in_service, was_in_service = bool(self.online or self.open), bool(len(self.switched_ms) % 2)

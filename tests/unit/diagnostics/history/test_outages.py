@@ -152,3 +152,25 @@ def test_a_command_that_is_committed_late_does_not_end_the_service_before_it_beg
     *entries, command = history((11, "group.wanted_offline", "WEB"))
     index = EventIndex([*entries, replace(command, at_ms=8_000)])
     assert index.history("WEB", ["App"]).switched_ms == [10_000, 10_000]
+
+
+@pytest.mark.parametrize("request_", [("group.wanted_offline", "WEB"), ("resource.wanted_offline", "App")])
+@pytest.mark.parametrize("late", [["failed"], ["failed", "online"], ["online"], ["online", "offline"]], ids="+".join)
+def test_reports_that_follow_a_request_to_stop_are_neither_service_nor_outage(request_, late):
+    found = figures(history((100, *request_), *((101, f"resource.{state}", "App") for state in late)))
+    assert (found.outages, found.offline_ms) == (0, 910_000)
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        [(200, "group.wanted_online", "WEB"), (200, "resource.online", "App")],
+        [(200, "resource.wanted_online", "App"), (200, "resource.online", "App")],
+        [(200, "resource.online", "App"), (200, "group.online", "WEB")],
+    ],
+    ids=["group", "resource", "PersistentState"],
+)
+def test_outages_count_again_after_the_next_start(start):
+    restart = [(300, "resource.offline", "App"), (305, "resource.online", "App")]
+    found = figures(history((100, "group.wanted_offline", "WEB"), *start, *restart))
+    assert (found.outages, found.unplanned_ms, found.offline_ms) == (1, 5_000, 100_000)
