@@ -99,3 +99,11 @@ def link_target(link: str) -> str:
         return os.readlink(link)
     except OSError:
         return ""
+
+
+def run_delay_s(pid: int) -> float:
+    """Return how long the main thread of a process has waited for a processor; 0 if that is unknown."""
+    try:
+        return int(Path(f"/proc/{pid}/schedstat").read_bytes().split()[1]) / 1e9
+    except OSError:
+        return 0.0

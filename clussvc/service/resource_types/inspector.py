@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc import codec
+from clussvc.linux.process.procfs import run_delay_s
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
@@ -48,6 +49,10 @@ from clussvc.setup.leftovers import guard_request
 
 REPLY_TIMEOUT_S: Final = 10.0
 """Timeout of one request, which covers starting the interpreter, importing a package and running a check."""
+STARVED_MAX_S: Final = 120.0
+"""How much waiting for a processor is added to the timeout of a background request. On a busy node, killing the process
+would only repeat its start, again and again.
+"""
 READY_TIMEOUT_S: Final = 2.0
 """Timeout of a type's readiness check. A type or script that exceeds it is not called for its other resources."""
 CLOUD_READY_TIMEOUT_S: Final = 12.0
@@ -376,7 +381,7 @@ class TypeInspector:
         process.stdin.flush()
         answer = b""
         while not answer.endswith(b"\n"):
-            if not select.select([process.stdout], [], [], limit_s)[0]:
+            if not self._wait_readable(process, limit_s):
                 raise ValueError(f"no reply within {limit_s:.0f} s")
             # Read what has arrived, without waiting for more.
             chunk = process.stdout.read1(65_536)  # type: ignore[attr-defined]  # it is a BufferedReader
@@ -385,6 +390,16 @@ class TypeInspector:
             answer += chunk
         reply: dict[str, Any] = json.loads(answer)
         return reply
+
+    def _wait_readable(self, process: subprocess.Popen[bytes], limit_s: float) -> bool:
+        """Wait for output. The time in which a background process waits for a processor does not count."""
+        before_s, granted_s = run_delay_s(process.pid), 0.0
+        while not select.select([process.stdout], [], [], limit_s)[0]:
+            starved_s = min(run_delay_s(process.pid) - before_s, STARVED_MAX_S) if self._background else 0.0
+            limit_s, granted_s = starved_s - granted_s, starved_s
+            if limit_s <= 0:
+                return False
+        return True
 
     def _close(self) -> None:
         if self._idle_timer is not None:
