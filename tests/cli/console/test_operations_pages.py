@@ -12,6 +12,7 @@ import pytest
 from playwright.sync_api import expect
 
 from clussvc.admin.roles import Role
+from clussvc.model.patching import settings as patching
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.setup.backup import KEYS, Backup, pack_backup
@@ -240,7 +241,8 @@ def test_validation_shows_remedies_and_draws_a_disk_once(console, page):
     console.access.replies["NODE3"] = {"problems": {"APP Program": ["serve is missing"]}}
     open_page(page, "Validation")
     finding = card(page, "Failed").get_by_role("listitem").filter(has_text="serve is missing")
-    expect(finding.locator("pre")).to_have_text("cluster resource remove-owner 'APP Program' NODE3")
+    expect(finding).to_contain_text("cluster resource remove-owner 'APP Program' NODE3")
+    expect(finding.locator("pre")).to_have_text("cluster validate APP")
     expect(card(page, "Disks").locator("text:not(.remark)")).to_have_text(["wwn-7", "Data"])
     assert "serve is missing" in downloaded(page, "Save report").read_text()
     del console.access.replies["NODE3"]
@@ -322,7 +324,7 @@ def test_access_is_granted_and_revoked(console, page):
 def test_settings_are_edited_and_a_masked_value_survives(console, page):
     console.command("/priv", "notifywebhook=https://hooks.invalid/secret-path")
     open_page(page, "Settings")
-    for name in SETTINGS["cluster"]:
+    for name in sorted(SETTINGS["cluster"].keys() - patching.PARSERS.keys()):  # Those are on the page Patching.
         expect_text(page, name)
     expect(page.locator("main")).not_to_contain_text("secret-path")
     press(page, "Edit notifications")
