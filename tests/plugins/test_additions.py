@@ -334,7 +334,7 @@ def test_the_installed_command_reports_a_broken_package_in_one_line(package):
         ("commands.py", "raise SystemExit(0)", "cannot import clussvc_journal.commands"),
         ("templates/journal.toml", "description = ", "journal.toml cannot be used"),
         ("templates/application.toml", "", "application.toml is hidden"),
-        ("../other-1.dist-info/entry_points.txt", "[clussvc.plugins]\njournal = other", "as the package other"),
+        ("../other-1.dist-info/entry_points.txt", "[clussvc.plugins]\njournal = other", "provided by two packages"),
         ("../other-1.dist-info/entry_points.txt", "[clussvc.plugins]\nMy_Word = other", "'My_Word'"),
         ("../other-1.dist-info/entry_points.txt", "[clussvc.plugins]\nres = clussvc_journal", "'res'"),
     ],

@@ -63,6 +63,18 @@ VIEWS = {
     "replication_problem": {},
     "stop_following": {"starts": {"B": "NEW"}},
 }
+PRIMARY_CALLS = {
+    "promote": "promote()",
+    "demote": "demote()",
+    "promotion_obstacle": "promotion_obstacle()",
+    "observe_replicas": "instance.observe_replicas()",
+    "set_commit_rule": "instance.set_commit_rule(None)",
+    "set_acknowledging": "instance.set_acknowledging(True)",
+    "primary_remarks": "instance.primary_remarks()",
+}
+"""How another resource of the monitor calls these functions of a replica."""
+IN_JOBS = ("data_directory",)
+"""These run in a job's own process, and never in a monitor."""
 INSPECTED = ("check", "ready", "check_config", "find_running", "claims")
 
 
@@ -172,8 +184,8 @@ def reach(node, faulty, entry_point):
             node.wait_state(faulty, ResourceState.OFFLINE)
         case "reload":
             node.send(OpenResource(spec=replace(faulty, private={**faulty.private, "Port": 1})))
-        case "promote" | "demote":
-            primary = node.script(defining("online", f"resource.local_copy({faulty.name!r}).{entry_point}()"))
+        case name if name in PRIMARY_CALLS:
+            primary = node.script(defining("online", f"resource.local_copy({faulty.name!r}).{PRIMARY_CALLS[name]}"))
             node.online(primary)
             node.stop_resource(primary)
         case "terminate" | "close":
@@ -203,7 +215,9 @@ def switchover_view(node, entry_point):
 
 
 @pytest.mark.usefixtures("switchover_view")
-@pytest.mark.parametrize("entry_point", [name for name in PARAMETERS if name not in (*INSPECTED, "suspend", "resume")])
+@pytest.mark.parametrize(
+    "entry_point", [name for name in PARAMETERS if name not in (*INSPECTED, *IN_JOBS, "suspend", "resume")]
+)
 def test_wrong_results_and_exceptions(node, entry_point):
     others = defining("promote", "pass") + defining("demote", "pass")
     if entry_point == "client_endpoint":
