@@ -393,6 +393,7 @@ class TypeInspector:
 
     def _wait_readable(self, process: subprocess.Popen[bytes], limit_s: float) -> bool:
         """Wait for output. The time in which a background process waits for a processor does not count."""
+        assert process.stdout is not None
         before_s, granted_s = run_delay_s(process.pid), 0.0
         while not select.select([process.stdout], [], [], limit_s)[0]:
             starved_s = min(run_delay_s(process.pid) - before_s, STARVED_MAX_S) if self._background else 0.0
