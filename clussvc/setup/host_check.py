@@ -72,6 +72,7 @@ def missing_rules(servers: Iterable[HostServer], run_directory: Path) -> dict[st
 def _rules(server: HostServer, run_directory: Path) -> Iterator[apparmor.Rule]:
     yield from (apparmor.below(Path(path), "{,**}", "file", "lrwk") for path in server.directories)
     yield from (apparmor.for_reading(Path(path)) for path in server.files)
+    yield from apparmor.for_libraries(server.libraries)
     if server.checks_config:
         yield apparmor.for_config_checks()
     for files in server.patterns:

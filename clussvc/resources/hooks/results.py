@@ -134,6 +134,8 @@ class HostServer:
     patterns: tuple[FilePattern, ...] = ()
     checks_config: bool = True
     """Whether ``check_config`` runs one of the programs, which then needs the trial's directory."""
+    libraries: tuple[str, ...] = ()
+    """The compiled modules that the type preloads into the server, by their import names."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

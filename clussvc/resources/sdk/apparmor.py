@@ -7,12 +7,13 @@ it.
 
 from __future__ import annotations
 
+import importlib.util
 import os
 import re
 import shutil
 import tempfile
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -22,7 +23,8 @@ from clussvc.resources.sdk.paths import RUNTIME_ROOT
 SECURITY_FS: Final = Path("/sys/kernel/security/apparmor")
 PROFILE_DIRECTORY: Final = Path("/etc/apparmor.d")
 _FILE_CLASS: Final = b"\x02"
-_WRITE: Final = 0x2
+_QUERIED_BITS: Final = {"w": 0x2, "m": 0x10000}
+"""The kernel's bits for writing a file and for mapping it as code."""
 _READ: Final = 0x4
 
 
@@ -55,6 +57,12 @@ def for_reading(file: Path) -> Rule:
     """Return a rule that allows reading one file."""
     resolved = Path(os.path.realpath(file))
     return Rule(pattern=_escaped(resolved), access="r", example=resolved)
+
+
+def for_libraries(modules: Sequence[str]) -> list[Rule]:
+    """Return the rules that allow loading those of the compiled modules that are installed."""
+    specs = (importlib.util.find_spec(name) for name in modules)
+    return [replace(for_reading(Path(spec.origin)), access="mr") for spec in specs if spec and spec.origin]
 
 
 def _escaped(path: Path) -> str:
@@ -109,7 +117,7 @@ def _allows(profile: str, path: Path, access: str) -> bool:
     masks = {name: int(value, 16) for name, value in re.findall(r"(\w+) (0x[0-9a-f]+)", reply)}
     if "allow" not in masks:
         raise OSError(f"unexpected reply from AppArmor: {reply!r}")
-    wanted = _READ | _WRITE if "w" in access else _READ
+    wanted = _READ | sum(bit for letter, bit in _QUERIED_BITS.items() if letter in access)
     return masks["allow"] & ~masks.get("deny", 0) & wanted == wanted
 
 

@@ -152,7 +152,8 @@ class SmbServer:
             resource.log_error(f"the end of Samba's log, {state}/log.smbd: {_last_line(state / 'log.smbd')}")
             raise
         if not problems and preload.ineffective(libraries, self.directory, self._process.pid):
-            problems = [f"smbd has not loaded {preload.SYNCOPS_DIRECTORY}: allow LD_PRELOAD for it"]
+            remedy = "allow LD_PRELOAD for it; under AppArmor, add the rules that 'cluster validate' prints"
+            problems = [f"smbd has not loaded {preload.SYNCOPS_DIRECTORY}: {remedy}"]
         for problem in problems:
             resource.log_warning(f"only dirsync flushes the subdirectories of shares, because {problem}")
         if member is not None:

@@ -10,6 +10,7 @@ from clussvc.resources.hooks.views import Change, ResourceView
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 from clussvc.resources.types.shares.overlaps import SERVER, SHARE, overlap_warnings
+from clussvc.resources.types.shares.preload import SYNCOPS_DIRECTORY
 from clussvc.resources.types.shares.smb_options.openings import smb_openings
 from clussvc.resources.types.shares.values.samba_settings import cancellations
 
@@ -26,6 +27,7 @@ def samba_needs(resource: ResourceView) -> HostNeeds:
             FilePattern(str(RUNTIME_ROOT), "smb-*/{,**}", "smb-0/lock/locking.tdb"),
         ),
         checks_config=False,
+        libraries=(SYNCOPS_DIRECTORY,),
     )
     return HostNeeds(server=server, ports=(OpenPort(445),))
 
