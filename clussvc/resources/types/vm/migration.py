@@ -26,6 +26,17 @@ HANDSHAKE_TIMEOUT_MS: Final = 15_000
 BYTES_PER_S: Final = 1 << 30
 DOWNTIME_MS: Final = 100
 """QEMU pauses the guest when it expects to send the remaining memory within this time."""
+DH_PARAMETERS: Final = b"""\
+-----BEGIN DH PARAMETERS-----
+MIIBCAKCAQEA//////////+t+FRYortKmq/cViAnPTzx2LnFg84tNpWp4TZBFGQz
++8yTnc4kmz75fS/jY2MMddj2gbICrsRhetPfHtXV/WVhJDP1H18GbtCFY2VVPe0a
+87VXE15/V8k1mE8McODmi3fipona8+/och3xWKE2rec1MKzKT0g6eXq8CrGCsyT7
+YdEIqUuyyOP7uWrat2DX9GgdT0Kj3jlN9K5W7edjcrsZCwenyO4KbXCeAvzhzffi
+7MA0BM0oNC9hkXL+nOmFg/+OTxIy7vKBg8P+OxtMb61zO7X8vC7CIAXFjvGDfRaD
+ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==
+-----END DH PARAMETERS-----
+"""
+"""The group ffdhe2048 of RFC 7919. Without parameters, QEMU stops answering while it searches for a random prime."""
 
 
 class QemuMigration:
@@ -39,6 +50,7 @@ class QemuMigration:
     def listen(self, epoch: int, address: str, port: int, hardware: str) -> None:
         """Make the receiving QEMU listen, and publish its address and key."""
         key = secrets.token_hex(RANDOM_DIGITS // 2) + hardware
+        write_atomically(self._directory / "dh-params.pem", DH_PARAMETERS, mode=0o600)
         self._set_up_tls(key, "server", "late-block-activate")  # It does not touch the disks until it may run.
         self._qmp("migrate-incoming", uri=f"tcp:{with_port(address, port)}")
         port = self._qmp("query-migrate")["socket-address"][0]["port"]
