@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from clussvc.diagnostics.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
@@ -149,12 +148,11 @@ class Assessment:
         online = online if wanted else "No group is set to be online"
         if not self.problems:
             return f"{online}."
-        first = re.sub("^The ", "the ", self.problems[0].summary)
         more = f" ({len(self.problems)} problems in all)" if self.problems[1:] else ""
         if partly := [group.name for group, _ in troubled if self._lacks_instances(group)]:
             verb = "is" if len(partly) == 1 else "are"
-            return f"{_names(partly)} {verb} only partly online, and {first}{more}."
-        return f"{online}, {'but' if wanted else 'and'} {first}{more}."
+            return f"{_names(partly)} {verb} only partly online, and {self.problems[0].summary}{more}."
+        return f"{online}, {'but' if wanted else 'and'} {self.problems[0].summary}{more}."
 
     def _lacks_instances(self, group: Group) -> bool:
         """Return whether some instances of a parallel group have failed or are still starting."""

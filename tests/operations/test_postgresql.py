@@ -321,7 +321,7 @@ def test_a_failed_rollback_must_be_repeated_and_concerns_no_other_group():
     world.run(world.start())
 
     problem = problems(world)["operation-unfinished"]
-    assert problem["summary"] == "The rollback of the upgrade of SQL has not finished"
+    assert problem["summary"] == "the rollback of the upgrade of SQL has not finished"
     assert "repeat the rollback with `cluster postgresql upgrade SQL --rollback`" in problem["next_step"]
     for group in ("SQL", "OTHER"):
         codes = [problem["code"] for problem in world.send(api.group.health(group))["problems"]]

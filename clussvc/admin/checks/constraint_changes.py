@@ -96,6 +96,6 @@ def busy_provider_refusal(config: Config, group: Group, view: Callable[[], LiveV
         groups = {provider.name, *(config.groups[primary.group].name for primary in primaries)}
         problems = (one for one in view().type_problems if one.code == UNFINISHED and one.group in groups)
         if problem := next(problems, None):
-            message = f"Group {group.name!r} depends on {provider.name!r}, and would start it. {problem.summary}"
+            message = f"Group {group.name!r} depends on {provider.name!r}, and would start it, but {problem.summary}"
             return Report.of(problem.code, 5023, "{message}; finish or revert that first.", message=message)
     return None

@@ -46,7 +46,7 @@ def fencing_problems(snapshot: Snapshot) -> Iterator[Problem]:
             if device.enabled and (defect := device_defect(config, device)):
                 yield problem(
                     code="fence-device-unusable",
-                    summary=f"Fence device {device.name} cannot fence {name}",
+                    summary=f"fence device {device.name} cannot fence {name}",
                     cause=defect,
                     next_step=advice("Correct the device, or delete it:", "fence delete", device=device.name),
                 )

@@ -36,7 +36,7 @@ def incomplete_operation(config: Config, operation: Operation, dismiss: str = "T
     intro = f"{operation.progress.left_behind.rstrip('.')}. {dismiss}"
     return of_cluster(config)(
         code="operation-incomplete",
-        summary=f"Operation {operation.number} ({operation.description}) is incomplete",
+        summary=f"operation {operation.number} ({operation.description}) is incomplete",
         cause=error.message.rstrip(".") if error else "its clean-up failed",
         next_step=advice(intro, "operation cancel", number=str(operation.number)),
         since_ms=operation.ended_ms,

@@ -37,7 +37,7 @@ def unusable_types(snapshot: Snapshot) -> Iterator[Problem]:
             object=group or ", ".join(names),
             group=group,
             node="" if names[1:] else names[0],
-            summary=f"The type {type_name} is missing, broken or different on {nodes}",
+            summary=f"the type {type_name} is missing, broken or different on {nodes}",
             cause=f"it {fault.reason}",
             next_step=f"On {nodes}, {fault.remedy}.",
         )

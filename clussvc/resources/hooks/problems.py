@@ -55,7 +55,7 @@ def _hook_failure(config: Config, resource: Resource, error: str, node_name: str
         object=resource.name,
         group=config.groups[resource.group].name,
         node=node_name,
-        summary=f"The type {resource.type} cannot examine {resource.name} on {node_name}",
+        summary=f"the type {resource.type} cannot examine {resource.name} on {node_name}",
         cause=error.rstrip("."),
         next_step=f"Install a version of the package {package} that works. The resource itself is not affected.",
     )

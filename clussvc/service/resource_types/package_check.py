@@ -22,7 +22,7 @@ def package_problems(node_name: str) -> list[Problem]:
             kind="node",
             object=node_name,
             node=node_name,
-            summary=f"The plug-in {word!r} is broken on {node_name}",
+            summary=f"the plug-in {word!r} is broken on {node_name}",
             cause=fault.rstrip("."),
             next_step=f"On {node_name}, install a corrected version of its package, or uninstall it.",
         )

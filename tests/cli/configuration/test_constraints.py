@@ -144,7 +144,7 @@ def test_a_dependent_does_not_start_a_database_that_is_being_restored(cluster):
     replica = next(each for each in cluster.access.config().resources.values() if each.type == "PostgreSQL Copy")
     state = {"State.Restore": '{"phase": "exchange"}'}
     assert cluster.access.execute(SetResourceProperties(resource=replica.id, private=state)) is None
-    assert "The restore of PG has not finished" in cluster("group WEB /online", status=5023 & 0xFF)
+    assert "but the restore of PG has not finished" in cluster("group WEB /online", status=5023 & 0xFF)
     assert not cluster.group("PG").persistent_state
 
 

@@ -26,7 +26,7 @@ from clussvc.global_update.updates import (
 )
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
-from clussvc.model.problems import Health, Problem
+from clussvc.model.problems import Health
 from clussvc.model.resources.failures import IGNORED_FAILURE, RESTART_DUE, failed_operation, root_cause
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import PeerView
@@ -205,22 +205,6 @@ def test_node_that_is_down_degrades_the_cluster(stopped: bool, code: str, health
 
     assert ("degraded", "All 2 groups are online, but NODE3 is down.") == (found["health"], found["headline"])
     assert ([code], health, NOW_MS) == (codes(found), found["nodes"][2]["health"], found["problems"][0]["since_ms"])
-
-
-def test_headline_continues_its_sentence_with_the_summary_of_a_problem() -> None:
-    problem = Problem(
-        code="plugin-broken",
-        health=Health.DEGRADED,
-        kind="node",
-        object="NODE1",
-        summary="The plug-in 'shop' is broken",
-        cause="it cannot be imported",
-        next_step="Uninstall it.",
-    )
-
-    found = report(healthy(), replace(MEMBER, type_problems=(problem,)))
-
-    assert found["headline"] == "All 2 groups are online, but the plug-in 'shop' is broken."
 
 
 def test_groups_of_a_node_that_cannot_be_fenced_are_unknown() -> None:

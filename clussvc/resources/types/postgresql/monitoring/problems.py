@@ -93,7 +93,7 @@ def _unfinished_operations(replica: ResourceView, primary: ResourceView) -> Iter
             failed=not primary.online,
             resource=primary.name,
             whole_group=True,
-            summary=f"The {'rollback of the ' if is_reverting else ''}{operation} of {group} has not finished",
+            summary=f"the {'rollback of the ' if is_reverting else ''}{operation} of {group} has not finished",
             cause=cause,
             remedy=f"Do not force a promotion or move any data. {next_step}",
         )
