@@ -53,7 +53,8 @@ def test_the_table_of_parameters_agrees_with_samba():
     for is_for_shares, part in zip((True, False), listing.split("[global]"), strict=True):
         for name, kind, rest in re.findall(r"^(.+?)=P_(\w+)(.*)", part, re.MULTILINE):
             if found := parameters.find(name):  # A later Samba may have more, which the import reports.
-                assert (is_for_shares, "BOOL" in kind) == (
+                is_boolean = "BOOL" in kind and name != "debug syslog format"  # It has more values in Samba 4.22.
+                assert (is_for_shares, is_boolean) == (
                     parameters.is_for_shares(found[0]),
                     found[0] in parameters.BOOLEANS,
                 ), name
