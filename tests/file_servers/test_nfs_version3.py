@@ -14,6 +14,7 @@ from tests.adapters.resources.types.shares.test_nfs_exports import change
 from tests.file_servers.nfs_site import *  # noqa: F403
 from tests.file_servers.nfs_site import ANNA, OTTO, client, pid_of, real, running, share, warnings, write_file
 from tests.lab.nfs_client import DENIED, GRACE, GRANTED, NO_LOCKS, receive_notification, socket_in
+from tests.loop_devices import ATTACH_LOOP
 from tests.waiting import wait_until
 
 pytestmark = real
@@ -102,7 +103,7 @@ def test_handles_are_valid_when_the_disk_is_another_device(site, tmp_path, kind)
     nfs, point = share(site, Path="data/inner"), site.disk / "data/inner"
     try:
         for _ in range(2):
-            devices.append(device := site.run("losetup", "--find", "--show", image))
+            devices.append(device := site.run(*ATTACH_LOOP, image))
             site.run("mount", device, point)
             site.run("sh", "-ec", f"echo kept >>{point}/file")
             # The node's cache may still describe the previous file system of a device.

@@ -257,8 +257,13 @@ with open(f"{sys.argv[2]}/file", "w"):
 
 
 def test_a_file_that_the_monitor_itself_has_open_is_named(machine: Machine) -> None:
-    with lun(machine) as (device, resource):
-        printed = machine.run(sys.executable, "-c", RELEASE_WITH_AN_OPEN_FILE, device, str(machine.point), check=False)
-        machine.terminate(resource)
+    """No resource has the disk online, because its health check would be a second user now and then."""
+    device, point = output(*ATTACH_LOOP, machine.disk()), directory(machine, "point")
+    try:
+        machine.run("mount", device, str(point))
+        printed = machine.run(sys.executable, "-c", RELEASE_WITH_AN_OPEN_FILE, device, str(point), check=False)
+        machine.run("umount", str(point))
+    finally:
+        output("losetup", "--detach", device)
 
-    assert f"still used by the resource monitor itself, which has {machine.point}/file open" in printed
+    assert f"still used by the resource monitor itself, which has {point}/file open" in printed
