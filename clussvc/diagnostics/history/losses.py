@@ -74,6 +74,8 @@ class _Loss:
     observed: bool
     """Whether another node had been up for long enough to notice when it began."""
     report: _Report | None = None
+    next_cursor: int | None = None
+    """The node's next loss."""
 
 
 @dataclass(slots=True)
@@ -82,6 +84,7 @@ class _NodeEvents:
     """When the node was last admitted; None while it is down."""
     up_cursor: int = 0
     alive_cursor: int = 0
+    last_loss: _Loss | None = None
     unreported: list[_Loss] = field(default_factory=list)
 
 
@@ -103,8 +106,11 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
             if node.up_ms is not None:
                 others = [each.up_ms for each in nodes.values() if each is not node and each.up_ms is not None]
                 observed = min(others, default=0) < entry.at_ms - events.silence_ms(entry.record)
-                losses.append(_Loss(entry, node.up_ms, node.alive_cursor, observed))
-                node.unreported.append(losses[-1])
+                if node.last_loss is not None:
+                    node.last_loss.next_cursor = entry.cursor
+                node.last_loss = _Loss(entry, node.up_ms, node.alive_cursor, observed)
+                losses.append(node.last_loss)
+                node.unreported.append(node.last_loss)
             node.up_ms = entry.at_ms if record.name == "node.up" else None
             node.up_cursor, changed_ms = entry.cursor, entry.at_ms
         elif record.name in (NODE_OUTAGE, CLUSTER_OUTAGE) and (times := times_of(record.because)):
@@ -147,7 +153,7 @@ def _onset(loss: _Loss, cluster: Iterable[_Report], node_reports: Iterable[_Repo
     entry, record = loss.entry, loss.entry.record
     if record.name in ("node.stopped", OWN_LOSS):
         return Onset(planned=record.name == "node.stopped")
-    whole = next((each for each in cluster if _ends(each, entry) and not _ran_after(each, loss)), None)
+    whole = next((each for each in cluster if _ends(each, loss) and not _ran_after(each, loss)), None)
     reports = [each for each in (loss.report, whole) if each is not None]
     silence_ms = events.silence_ms(entry.record)
     announced = events.is_announced_loss(record)
@@ -185,9 +191,13 @@ def _ran_after(whole: _Report, loss: _Loss) -> bool:
     return loss.admitted_ms > latest_ms or loss.alive_cursor > whole.ended_cursor
 
 
-def _ends(report: _Report, loss: HistoryEntry) -> bool:
+def _ends(report: _Report, loss: _Loss) -> bool:
     """Return whether the loss was recorded after this cluster outage had begun."""
-    return loss.at_ms > report.began_ms + report.uncertainty_ms or loss.at_ms > report.entry.at_ms - SLACK_MS
+    if loss.entry.at_ms > report.began_ms + report.uncertainty_ms:
+        return True
+    # If the node was lost again before the report, the outage may have caused only that later loss.
+    is_latest = loss.next_cursor is None or loss.next_cursor > report.entry.cursor
+    return is_latest and loss.entry.at_ms > report.entry.at_ms - SLACK_MS
 
 
 def _reported(entry: HistoryEntry, best: _Report, reports: Iterable[_Report]) -> Onset:

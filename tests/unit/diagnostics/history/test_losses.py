@@ -62,3 +62,23 @@ def test_an_admission_that_commits_late_does_not_backdate_the_outage(reporters, 
     entries = history((200, "node.up", "A"), (200, "node.up", "B"), *reports)
     onset = find_onsets(entries)[next(entry.cursor for entry in entries if entry.at_ms == 200_000)]
     assert expected_ms == (onset.earlier_ms, onset.uncertainty_ms)
+
+
+# A is readmitted at 200 s, loses power before it can report the outage that has ended, and is readmitted again.
+READMITTED_TWICE = [(200, "node.up", "B"), (200, "node.up", "A"), (201, "node.up", "B"), (201, "node.up", "A")]
+
+
+def reports(node, duration_ms, uncertainty_ms):
+    because = with_times(POWER_LOSS, duration_ms, uncertainty_ms)
+    return [(201, "node.outage", node, because), (201, "cluster.outage", "X", because, node)]
+
+
+def test_a_loss_whose_report_was_lost_is_dated_by_another_node():
+    assert began_ms(history(*READMITTED_TWICE, *reports("A", 1_001, 1_001), *reports("B", 51_000, 0))) == 150_000
+
+
+@pytest.mark.parametrize("reporter", ["A", "B"])
+def test_the_report_of_the_next_outage_does_not_date_a_loss(reporter):
+    entries = history(*READMITTED_TWICE, *reports(reporter, 1_001, 1_001))
+    (loss,) = (entry for entry in entries if (entry.at_ms, entry.record.object) == (200_000, "A"))
+    assert find_onsets(entries)[loss.cursor].at_least
