@@ -69,7 +69,10 @@ class Problem:
     count: int = 0
     """For a failure, how often it has occurred on that node."""
     summary: str = ""
-    """What is wrong, as a short clause that names the object. The default names the object and the node."""
+    """What is wrong, as a short clause that names the object. The default names the object and the node.
+
+    It continues the status headline, so it begins in lower case, unless it begins with a name.
+    """
     next_action: Action | None = None
     """The command in which the next step ends, if it does. It is taken from a ``next_step`` that is an Advice."""
     level: Level = Level.WARNING
