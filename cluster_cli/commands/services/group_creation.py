@@ -7,7 +7,9 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
+from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.suggestions import command
 from cluster_cli import commands
@@ -51,7 +53,12 @@ def from_template(
         session.change(api.group.online(name))
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
     others = [change.argument("name") for change in resources if change.is_a(api.group.create)]
-    findings = _findings(session, [name, *others])
+    try:
+        findings = _findings(session, [name, *others])
+    except (ClusterError, CommandRefused):
+        advice = "Group '{name}' was created, but not validated or started. Check it with: {check}"
+        session.advise(Message(advice, name=name, check=command("validate", name)))
+        raise
     if not start:
         return _created_screen(session, name, findings)
     if any(finding["level"] == "fail" for finding in findings):

@@ -3,7 +3,9 @@
 import json
 
 from clussvc.admin.server import AdminServer
+from clussvc.model.errors import ClusterError
 from cluster_cli.commands.services import group_creation
+from cluster_cli.exit_codes import ExitCode
 from cluster_cli.routing import run_linux_style
 from tests.cli.configuration.linux_style import linux_style
 from tests.cli.configuration.test_restore import cluster
@@ -34,6 +36,18 @@ def test_a_group_that_fails_validation_is_not_started(cluster, monkeypatch):
     output = linux_style(cluster, CREATE, status=1)
 
     assert "missing on NODE2" in output and "was created, but not started" in output
+    assert not cluster.group("SHOP").persistent_state
+
+
+def test_a_group_whose_validation_times_out_is_reported_as_created(cluster, monkeypatch):
+    def time_out(session, groups):
+        raise ClusterError("connection-lost", "The service did not answer.")
+
+    monkeypatch.setattr(group_creation, "_findings", time_out)
+
+    output = " ".join(linux_style(cluster, CREATE, status=ExitCode.UNFINISHED).split())
+
+    assert "did not answer" in output and "'SHOP' was created" in output and "cluster validate SHOP" in output
     assert not cluster.group("SHOP").persistent_state
 
 
