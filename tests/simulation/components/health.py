@@ -43,8 +43,8 @@ class HealthWatchers:
         self._unreachable_us: dict[tuple[NodeId, NodeId], int] = {}
         self._stalled_us: dict[NodeId, int] = {}
         self._reported: dict[NodeId, tuple[int, NodeProbeResult]] = {}
-        self._unhealthy_us: dict[NodeId, int] = {}
-        """Since when each machine has been unhealthy while the others form a cluster without it."""
+        self._faults_us: dict[NodeId, dict[str, int]] = {}
+        """Since when each machine has had each of its faults, while the others form a cluster without it."""
         self._running_unhealthy_us: dict[NodeId, int] = {}
         """Since when each such machine has also had a running service."""
         self._stalled_last_us: dict[NodeId, int] = {}
@@ -94,21 +94,25 @@ class HealthWatchers:
     # --- the invariant ------------------------------------------------------------------------------------------------
 
     def _check(self, machine: Machine) -> None:
-        if not self._should_withdraw(machine):
-            for known in (self._unhealthy_us, self._running_unhealthy_us, self._incarnations):
+        faults = self._reasons_to_withdraw(machine)
+        if not faults:
+            for known in (self._faults_us, self._running_unhealthy_us, self._incarnations):
                 known.pop(machine.id, None)
             return
         now_us, timing = self._world.scheduler.now_us, self._world.timing
         member = self._world.config.nodes.get(machine.id)
-        passed_ms = (now_us - self._unhealthy_us.setdefault(machine.id, now_us)) // 1000
+        # A fault that replaces another one takes its own time to be noticed.
+        earlier_us = self._faults_us.get(machine.id, {})
+        since_us = self._faults_us[machine.id] = {fault: earlier_us.get(fault, now_us) for fault in faults}
+        passed_ms = (now_us - min(since_us.values())) // 1000
         stalled = not machine.awake or machine.excused or machine.stalled_until_us > now_us
         if stalled:
             self._stalled_last_us[machine.id] = now_us
-            self._incarnations.pop(machine.id, None)
         # A node that was stalled cannot know the state of its connections yet.
         running_ms = min(passed_ms, (now_us - self._stalled_last_us.get(machine.id, 0)) // 1000)
         if member is None or running_ms < ADMISSION_SLACK_MS:
             self._running_unhealthy_us.pop(machine.id, None)
+            self._incarnations.pop(machine.id, None)
             return
         if member.incarnation != self._incarnations.setdefault(machine.id, member.incarnation):
             raise Violation("node health", f"n{machine.id} was admitted {passed_ms} ms after it became unhealthy")
@@ -124,27 +128,28 @@ class HealthWatchers:
         if passed_ms > limit_ms + timing.silence_ms() + DETECTION_SLACK_MS and member.up:
             raise Violation("node health", f"n{machine.id} is up in the log {passed_ms} ms after it became unhealthy")
 
-    def _should_withdraw(self, machine: Machine) -> bool:
-        """Return whether the machine is unhealthy but may still send heartbeats, while the others form a cluster."""
+    def _reasons_to_withdraw(self, machine: Machine) -> list[str]:
+        """Return the faults of a machine that may still send heartbeats, if the others form a cluster."""
         world, network = self._world, self._world.network
         if not (network.closed or machine.disk.full) or (leader := world.leader) is None or leader == machine.id:
-            return False
+            return []
         if network.loss or network.late or not world.checker.strict or not world.log.entries:
-            return False
+            return []
         config, known = world.config, machine.config
         if known is None or (known.voters, known.timing, known.quorum) != (config.voters, config.timing, config.quorum):
             # The machine decides by the configuration that it read last.
-            return False
+            return []
         healthy = {
             other.id
             for other in world.nodes.values()
             if other is not machine and self._is_healthy(other, machine, leader)
         }
         if leader not in healthy or not is_majority(healthy, config.voters):
-            return False
+            return []
         if is_indispensable(known, machine.id):
-            return False
-        return machine.disk.full or not any(network.connected(machine.id, other) for other in healthy)
+            return []
+        connected = any(network.connected(machine.id, other) for other in healthy)
+        return [fault for fault, present in (("disk", machine.disk.full), ("connections", not connected)) if present]
 
     def _is_healthy(self, other: Machine, machine: Machine, leader: NodeId) -> bool:
         """Return whether ``other`` is connected to the leader, can write, and exchanges heartbeats with the machine."""
