@@ -299,6 +299,7 @@ class NodeCore:
             votes_needed=quorum.votes_needed,
             coordinator=context.leader.node,
             index=context.index,
+            leaderless=self._health.own.is_leaderless(context.timing, now_ms),
             peers={
                 peer: PeerView(
                     silent_ms=context.table.silent_ms(peer, now_ms),

@@ -4,6 +4,7 @@
 |---|---|---|
 | anything, of this node's resources | this node is not a member with quorum, so it has stopped them | Offline |
 | anything, of other nodes' resources | this node is not a member with quorum, so its log may be old | Unknown |
+| anything, of other nodes' resources | this node reaches no coordinator, so it gets no reports | Unknown |
 | anything | the owner is unreachable and cannot be declared down yet | Unknown |
 | Online | the owner's heartbeats say that it has stopped its groups | Offline |
 | anything | it has started or stopped here, and this node cannot commit that yet | its local state |
@@ -96,12 +97,16 @@ def observed(config: Config, view: LiveView) -> Config:
     }
     for key in view.unreported.keys() & config.resources.keys():
         changed[key] = replace(config.resources[key], state=view.unreported[key], since_ms=0)
-    for node in (key for key, peer in view.peers.items() if peer.released):
+    released = {key for key, peer in view.peers.items() if peer.released}
+    for node in released:
         state = ResourceState.OFFLINE_PENDING if view.peers[node].cleaning_up else ResourceState.OFFLINE
         for group in config.groups_owned_by(node):
             running = (each for each in config.resources_of(group.id) if each.state is ResourceState.ONLINE)
             changed |= {each.id: replace(each, state=state, since_ms=0) for each in running}
-    for node in unreachable_nodes(config, view):
+    unknown = unreachable_nodes(config, view)
+    if view.leaderless:
+        unknown |= config.nodes.keys() - released - {view.node}
+    for node in unknown:
         for group in config.groups_owned_by(node):
             for each in config.resources_of(group.id):
                 changed[each.id] = replace(each, state=ResourceState.UNKNOWN, since_ms=0)

@@ -43,7 +43,7 @@ GROUPS: Final = {
     "node-not-ready": "A resource cannot run on a possible owner. Validation also checks offline groups and the owner.",
     "second-copy": "A resource is active outside the cluster.",
     "no-owner": "No node can take a group.",
-    "owner-unreachable owner-inactive": "A group's owner is silent, or has stopped its groups.",
+    "owner-unreachable owner-inactive": "A group's owner cannot report, or has stopped its groups.",
     "group-starting group-moving": "A start or move is in progress.",
     "group-waiting group-blocked": "A constraint delays a group's start, or prevents it.",
     "group-halted": "A group has failed over too often, and is kept offline.",

@@ -129,6 +129,7 @@ class NodeHealth:
         """Since when the other nodes could continue without this one."""
         self._peers_checked_ms = -1_000_000
         self._leader: NodeId | None = None
+        self._leaderless_from_ms: int | None = None
         self._wanted_index = 0
         """The leader's log index at first contact."""
         self._index = 0
@@ -165,6 +166,10 @@ class NodeHealth:
         leader = self._node if contact.is_leader else contact.leader
         heartbeat = table.last(leader) if leader is not None else None
         known = heartbeat.index if heartbeat is not None else 0
+        if leader is not None:
+            self._leaderless_from_ms = None
+        elif self._leaderless_from_ms is None:
+            self._leaderless_from_ms = now_ms
         if leader != self._leader:
             self._leader, self._wanted_index = leader, known
         if contact.index != self._index or known <= contact.index:
@@ -206,6 +211,10 @@ class NodeHealth:
         if self._faulty_from_ms is not None and now_ms - self._faulty_from_ms < report_after_ms(timing):
             return HealthFault.NONE
         return self._fault
+
+    def is_leaderless(self, timing: Timing, now_ms: int) -> bool:
+        """Return whether this node's log has had no leader for longer than a change of leader takes."""
+        return self._leaderless_from_ms is not None and now_ms - self._leaderless_from_ms >= report_after_ms(timing)
 
     def is_healthy(self, contact: LogContact) -> bool:
         """Return whether other nodes may rely on this one to continue without them."""

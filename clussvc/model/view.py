@@ -121,6 +121,8 @@ class LiveView:
     votes_needed: int
     coordinator: NodeId | None
     index: int
+    leaderless: bool = False
+    """Whether it has had no coordinator for longer than an election takes, so that it gets no reports from peers."""
     peers: Mapping[NodeId, PeerView] = field(default_factory=dict)
     links: tuple[LinkFault, ...] = ()
     """The lasting faults of all links that have an end which this node hears."""

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms
+from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms, unreachable_nodes
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
 from clussvc.diagnostics.rules.patching import patch_advice
@@ -181,6 +181,23 @@ def _is_waiting(resource: Resource) -> bool:
     return resource.detail.startswith(WAITING_FOR)
 
 
+def _state_unknown(snapshot: Snapshot, group: Group, owner: str) -> Problem:
+    """Explain why the reports of a group's owner do not arrive."""
+    config, view = snapshot.config, snapshot.view
+    summary = f"The state of {group.name} is unknown"
+    problem = partial(of_group(config, group), code="owner-unreachable", health=Health.UNKNOWN, summary=summary)
+    if view.leaderless and group.owned not in unreachable_nodes(config, view):
+        return problem(
+            cause=f"{config.node_name(view.node)} reaches no coordinator, so it gets no reports from the owner {owner}",
+            next_step=f"Fix the problems of links and nodes. Until then, the status on {owner} shows its state.",
+        )
+    return problem(
+        cause=f"its owner {owner} is unreachable",
+        since_ms=silent_since_ms(view, group.owned, snapshot.now_ms),
+        next_step=advice("See why:", "explain", name=owner),
+    )
+
+
 def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], down: list[Resource]) -> Problem:
     """Explain a group that is not online although none of its resources is failing."""
     config = snapshot.config
@@ -189,10 +206,7 @@ def _not_running(snapshot: Snapshot, group: Group, resources: list[Resource], do
     problem = partial(of_group(config, group), since_ms=since_ms)
     wait = advice("Wait, or follow its progress:", "events list", {"object": name})
     if any(each.state is ResourceState.UNKNOWN for each in down):
-        summary, step = f"The state of {name} is unknown", advice("See why:", "explain", name=owner)
-        cause = f"its owner {owner} is unreachable"
-        problem = partial(problem, since_ms=silent_since_ms(snapshot.view, group.owned, snapshot.now_ms))
-        return problem(code="owner-unreachable", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=step)
+        return _state_unknown(snapshot, group, owner)
     if group.owned is not None and (peer := snapshot.view.peers.get(group.owned)) and peer.released:
         links, repair = link_obstacle(config, snapshot.view, group.owned) or ("", "")
         return problem(

@@ -21,6 +21,8 @@ def tolerance_obstacle(found: Assessment, *, links: bool = True) -> Resilience |
     because = [
         f"{found.config.node_name(each)} is unreachable." for each in unreachable_nodes(found.config, found.view)
     ]
+    if found.view.leaderless:
+        because.append(f"{found.config.node_name(found.view.node)} reaches no coordinator, so failovers wait.")
     failed = dict.fromkeys(each.group for each in found.problems if each.health is Health.FAILED and each.group)
     because += (f"{name} has already failed." for name in list(failed)[:10])
     because += indispensable_nodes(found.config, found.view).values() if links else ()
@@ -32,6 +34,6 @@ def tolerance(found: Assessment, analyze: Callable[[], Resilience]) -> Resilienc
     obstacle = tolerance_obstacle(found)
     if obstacle is None:
         return analyze()
-    if not found.is_current or unreachable_nodes(found.config, found.view):
+    if not found.is_current or found.view.leaderless or unreachable_nodes(found.config, found.view):
         return obstacle
     return Resilience(safe=False, because=(*obstacle.because, *analyze().because))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import permutations
+
 import pytest
 
 from clussvc.admin.views.dto import cluster_of
@@ -11,6 +13,7 @@ from clussvc.diagnostics.rules.link_problems import indispensable_nodes
 from clussvc.diagnostics.status.report import cluster_report
 from clussvc.diagnostics.status.tolerance import tolerance_obstacle
 from clussvc.model.settings import CLOUD, LAN
+from clussvc.model.states import ResourceState
 from tests.simulation.availability.check import STATUS_MS
 from tests.simulation.world import World
 
@@ -41,6 +44,10 @@ def problems(world, name):
     for wrong in ("power it off", "confirmdown", "forcequorum", "Wait", "is starting", "unhealthy"):
         assert wrong not in str(texts)
     return texts
+
+
+def observed_web(world, name):
+    return next(group["observed"] for group in report(world, name)["groups"] if group["name"] == "WEB")
 
 
 def events(world):
@@ -134,6 +141,32 @@ def test_a_group_whose_owner_has_lost_its_lease_is_not_shown_as_starting(world):
     world.run_until(lambda: status(world, "n3").view.peers[2].released)
 
     assert "WEB is not running on n2" in problems(world, "n3")["owner-inactive"]
+
+
+def test_without_a_coordinator_the_groups_of_other_nodes_are_unknown(world):
+    """Heartbeats keep the quorum, but the owner's reports reach no other node."""
+    endure(world, tcp=permutations((1, 2, 3), 2))
+
+    assert {"n1": "Unknown", "n2": "Online", "n3": "Unknown"} == {name: observed_web(world, name) for name in NAMES}
+    assert "n1 reaches no coordinator" in problems(world, "n1")["owner-unreachable"]
+    assert "n2 reaches no coordinator, so failovers wait." in tolerance_obstacle(status(world, "n2")).because
+
+    world.open_ports()
+    world.run_for(STATUS_MS)
+    assert ["Online"] * 3 == [observed_web(world, name) for name in NAMES]
+
+
+def test_an_ordinary_election_leaves_the_state_of_other_groups_known(world):
+    owner, observer = (world.nodes[node].name for node in sorted(world.nodes.keys() - {world.leader}))
+    group = world.make_group("SQL", {"db": []}, on=owner)
+    world.run_until(lambda: world.online_on(group))
+    world.run_for(100)
+
+    world.crash(world.nodes[world.leader].name)
+
+    for _ in range(STATUS_MS // 50):
+        world.run_for(50)
+        assert [ResourceState.ONLINE] == [each.state for each in status(world, observer).config.resources_of(group)]
 
 
 def test_a_fault_and_its_end_are_recorded_once_although_the_coordinator_changes():
