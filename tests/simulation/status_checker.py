@@ -225,7 +225,8 @@ def _claim(history: GroupHistory, at_ms: int) -> str:
     """Return ``online`` or ``down`` if the history is certain of the group's state at that time."""
     for outage in history.outages:
         if at_ms < outage.began_ms:
-            if outage.onset.at_least:
+            # Both are shown as "at least". Only its own report tells how long before its last will a node had stopped.
+            if outage.onset.at_least or (outage.onset.announced and not outage.onset.reports):
                 return ""
             break
         if outage.ended_ms is None or at_ms < outage.ended_ms:
