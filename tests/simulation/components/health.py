@@ -45,6 +45,8 @@ class HealthWatchers:
         self._reported: dict[NodeId, tuple[int, NodeProbeResult]] = {}
         self._faults_us: dict[NodeId, dict[str, int]] = {}
         """Since when each machine has had each of its faults, while the others form a cluster without it."""
+        self._healthy_peers: dict[NodeId, set[NodeId]] = {}
+        """The other nodes that were healthy when each machine was last checked."""
         self._running_unhealthy_us: dict[NodeId, int] = {}
         """Since when each such machine has also had a running service."""
         self._stalled_last_us: dict[NodeId, int] = {}
@@ -144,7 +146,10 @@ class HealthWatchers:
             for other in world.nodes.values()
             if other is not machine and self._is_healthy(other, machine, leader)
         }
-        if leader not in healthy or not is_majority(healthy, config.voters):
+        # If one node failed and another recovered since the last poll, there may have been no majority in between.
+        lasting = healthy & self._healthy_peers.get(machine.id, healthy)
+        self._healthy_peers[machine.id] = healthy
+        if leader not in healthy or not is_majority(lasting, config.voters):
             return []
         if is_indispensable(known, machine.id):
             return []
