@@ -124,7 +124,8 @@ def _without_quorum(config: Config, resource: Resource, view: LiveView) -> Resou
         return resource
     if group.owned != view.node:
         return replace(resource, state=ResourceState.UNKNOWN, detail="")
-    stopping = view.phase is NodePhase.RELEASING and resource.state is not ResourceState.OFFLINE
+    may_run = view.phase in (NodePhase.MEMBER, NodePhase.STOPPING, NodePhase.RELEASING)
+    stopping = may_run and resource.state is not ResourceState.OFFLINE
     return replace(resource, state=ResourceState.OFFLINE_PENDING if stopping else ResourceState.OFFLINE, detail="")
 
 

@@ -28,7 +28,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
 from clussvc.model.problems import Health
 from clussvc.model.resources.failures import IGNORED_FAILURE, RESTART_DUE, failed_operation, root_cause
-from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import PeerView
 from tests.unit.diagnostics.samples import ISOLATED, MEMBER, PORT_TAKEN, after, healthy, report, reported
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SITE, WEB, cluster, group, node, resource
@@ -185,6 +185,13 @@ def test_owner_that_a_restarted_coordinator_has_not_declared_down() -> None:
     missing = report(healthy(), replace(view, peers={**view.peers, N2: replace(silent, missing=True)}))
 
     assert (("Online", "ok"), ("Unknown", "unknown")) == (states(heard_elsewhere)["SQL"], states(missing)["SQL"])
+
+
+@pytest.mark.parametrize("phase", [NodePhase.MEMBER, NodePhase.STOPPING, NodePhase.RELEASING])
+def test_resources_are_not_offline_as_soon_as_the_quorum_lease_ends(phase: NodePhase) -> None:
+    found = Assessment(healthy(), replace(MEMBER, holds_quorum=False, phase=phase), NOW_MS)
+
+    assert ResourceState.OFFLINE_PENDING is found.config.resources[SITE].state
 
 
 def test_failure_in_maintenance_mode() -> None:
