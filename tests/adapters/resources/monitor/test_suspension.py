@@ -291,8 +291,13 @@ def test_a_request_is_answered_only_when_the_deadman_has_finished_too(typed: Dri
     typed.send(TerminateEverything(ticket=2, why="test", keep=(app.resource, disk.resource)))
     wait_until(lambda: trace_of(tmp_path), "the request is running")
     typed.expire_lease(in_ms=0, budget_ms=BUDGET_MS)
-    typed.send(ResumeResource(resource=app.resource, epoch=2))
-    assert "no lease" in typed.wait(MonitorCommandRefused).why
+
+    def refuses_for_lack_of_a_lease() -> bool:
+        typed.send(ResumeResource(resource=app.resource, epoch=2))
+        return "no lease" in typed.wait(MonitorCommandRefused).why
+
+    # Leases have their own channel, so a command can overtake one.
+    wait_until(refuses_for_lack_of_a_lease, "the monitor knows that the lease has ended")
     (tmp_path / "hold-suspend").unlink()
 
     typed.wait(EverythingTerminated)
