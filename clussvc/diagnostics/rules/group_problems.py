@@ -189,7 +189,7 @@ def _state_unknown(snapshot: Snapshot, group: Group, owner: str) -> Problem:
     if view.leaderless and group.owned not in unreachable_nodes(config, view):
         return problem(
             cause=f"{config.node_name(view.node)} reaches no coordinator, so it gets no reports from the owner {owner}",
-            next_step=f"Fix the problems of links and nodes. Until then, the status on {owner} shows its state.",
+            next_step=f"Fix the failed links, disks or nodes. Until then, the status on {owner} shows its state.",
         )
     return problem(
         cause=f"its owner {owner} is unreachable",

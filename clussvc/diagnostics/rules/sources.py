@@ -68,6 +68,10 @@ _WITHOUT_QUORUM: Final = {
 
 
 def find_problems(snapshot: Snapshot) -> list[Problem]:
-    """Return all problems, worst first."""
+    """Return all problems, worst first. Without a coordinator, unknown states are only a consequence, and come last."""
     rules = RULES if is_current(snapshot.view) else [rule for rule in RULES if rule in _WITHOUT_QUORUM]
-    return sorted((problem for rule in rules for problem in rule(snapshot)), key=lambda problem: -problem.health.rank)
+
+    def order(problem: Problem) -> tuple[bool, int]:
+        return snapshot.view.leaderless and problem.code == "owner-unreachable", -problem.health.rank
+
+    return sorted((problem for rule in rules for problem in rule(snapshot)), key=order)

@@ -149,6 +149,7 @@ def test_without_a_coordinator_the_groups_of_other_nodes_are_unknown(world):
 
     assert {"n1": "Unknown", "n2": "Online", "n3": "Unknown"} == {name: observed_web(world, name) for name in NAMES}
     assert "n1 reaches no coordinator" in problems(world, "n1")["owner-unreachable"]
+    assert status(world, "n1").headline.startswith("The state of WEB is unknown; n1 has failed links")
     assert "n2 reaches no coordinator, so failovers wait." in tolerance_obstacle(status(world, "n2")).because
 
     world.open_ports()

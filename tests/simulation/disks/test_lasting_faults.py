@@ -178,7 +178,10 @@ def test_groups_keep_running_when_the_reserve_is_used_up(full):
         assert world.do(Batch(updates=())) is not None
         world.run_for(8_000)
 
-        assert_reported(world, "disk-full", full)
+        disks = [("disk-full", name) for name in full.split()]
+        for name in ALL.split():
+            unknown = [] if name == "n2" else [("owner-unreachable", "n2")]
+            assert [(each.code, each.node) for each in problems(world, name)] == disks + unknown
         assert administer(world, move(world, group, "n1")).code == "disk-full"
         set_disks(world, full, full=False)
         world.run_for(3_000)
