@@ -52,7 +52,7 @@ from clussvc.model.resources.failures import NOT_FINISHED, WAITING_FOR
 from clussvc.model.resources.replicas import PROMOTION_SCORE_MAX, STATUS_TEXT_MAX, ReplicaStatus, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.monitor.calls.health import ServerHealth
-from clussvc.resources.monitor.calls.workers import Call, CallKind, CallPool
+from clussvc.resources.monitor.calls.workers import Call, CallKind, CallPool, without_abort
 from clussvc.resources.monitor.failsafe.deadman import StartGate
 from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.resources.monitor.fd_watcher import with_failure_limit
@@ -365,9 +365,7 @@ class ResourceHandle:
             ended = [process for process in self._processes.values() if process.ended is not None]
         for process in ended:
             self.unwatch_fd(process.pidfd)
-            with self._lock:
-                if process.reap():
-                    self._processes.pop(process.pid, None)
+            self._reap(process)
 
     def adopt(self, pids: set[int]) -> None:
         """Record processes that belong to the resource although they were not started through the handle."""
@@ -647,7 +645,7 @@ class ResourceHandle:
     ) -> FinishedCommand:
         arguments.check_duration("limit_ms", limit_ms)
         run_as = _run_as(user, group, limits, host_name)
-        output, theirs = self._outputs.begin()
+        output, theirs = without_abort(self._outputs.begin)  # The tempfile module has a lock that all calls share.
         try:
             try:
                 process = self._spawn(words, folder, environment, theirs, run_as)
@@ -788,21 +786,21 @@ class ResourceHandle:
         stopping = _is_stopping(call)
         aborted = call.aborted if call is not None else False
         self.has_spawned = True
-        process = self._spawner.spawn(
-            SpawnRequest(
-                resource=self.id,
-                argv=[arguments.system_text("each argument of a command", str(word)) for word in words],
-                directory=arguments.system_text("folder", directory),
-                environment=self._environment(environment, run_as),
-                output=output,
-                run_as=run_as,
-                wrapper=wrapper,
-                allowed=lambda: stopping or (not aborted and self._gate.valid(self._permit)),
-            )
+        request = SpawnRequest(
+            resource=self.id,
+            argv=[arguments.system_text("each argument of a command", str(word)) for word in words],
+            directory=arguments.system_text("folder", directory),
+            environment=self._environment(environment, run_as),
+            output=output,
+            run_as=run_as,
+            wrapper=wrapper,
+            allowed=lambda: stopping or (not aborted and self._gate.valid(self._permit)),
         )
+        return self._spawner.spawn(request, self._track)
+
+    def _track(self, process: ManagedProcess) -> None:
         with self._lock:
             self._processes[process.pid] = process
-        return process
 
     def _end_command(self, process: ManagedProcess) -> None:
         """Reap a command. If it is still running, kill it with its session, but not the daemons that have left the
@@ -812,9 +810,18 @@ class ResourceHandle:
             self._commands.pop(process, None)
         if process.ended is None:
             kill_all(tree_of(lambda: (process.pid,)), limit_ms=1_000)
-        with self._lock:
-            if process.reap():
-                self._processes.pop(process.pid, None)
+        self._reap(process)
+
+    def _reap(self, process: ManagedProcess) -> None:
+        """Reap a process and stop tracking it, unless it is still running."""
+
+        def reap() -> None:
+            with self._lock:
+                if process.reap():
+                    self._processes.pop(process.pid, None)
+
+        # The pid and the descriptor may be reused at once, so an abort must not leave either of them recorded.
+        without_abort(reap)
 
     def _environment(self, more: Mapping[str, str] | None, run_as: RunAs) -> dict[str, str]:
         environment = {**run_as.environment(), **arguments.environment(more or {})}

@@ -7,9 +7,10 @@ nothing more even if its current system call returns much later. Running calls a
 :mod:`clussvc.resources.monitor.calls.active_calls`.
 
 An abort can arrive between any two function calls, and would leave an Event, a Condition or a Future locked. Calls
-therefore share only plain locks in ``with`` blocks and SimpleQueues with the monitor's threads. If a finalizer happens
-to be running, it swallows the exception. The aborted call then continues, but it may not start any process, and the
-exception is raised again the next time it sleeps in ``Call.pause``.
+therefore share only plain locks in ``with`` blocks and SimpleQueues with the monitor's threads. A system call and the
+record of it, such as closing a descriptor and forgetting its number, run together in ``without_abort``. If a finalizer
+happens to be running, it swallows the exception. The aborted call then continues, but it may not start any process, and
+the exception is raised again the next time it sleeps in ``Call.pause``.
 """
 
 from __future__ import annotations
@@ -19,11 +20,12 @@ import contextlib
 import itertools
 import os
 import queue
+import subprocess
 import threading
 from collections.abc import Callable
 from enum import Enum, unique
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, TypeVar
 
 from clussvc.linux.process.tree import children_of_thread, own_children
 from clussvc.linux.syscalls import monotonic_ms, raise_in_thread
@@ -48,6 +50,8 @@ POLLS_YOUNG_MS: Final = 10
 _here = threading.local()
 _start_thread = threading.Thread.start
 _open = os.open
+
+_T = TypeVar("_T")
 
 
 @unique
@@ -130,12 +134,14 @@ class Call:
                     raise_in_thread(self._ident, CallAborted)
                 self._abort_latch.set()
 
-    def without_abort(self, step: Callable[[], None]) -> None:
+    def without_abort(self, step: Callable[[], _T]) -> _T:
         """Run a short step in the call's thread, deferring any abort until the step is done."""
+        if self._abort_deferred:
+            return step()
         with self._lock:
             self._abort_deferred, before = True, self.aborted
         try:
-            step()
+            return step()
         finally:
             with self._lock:
                 self._abort_deferred, after = False, self.aborted
@@ -203,6 +209,7 @@ class CallPool:
         self._idle = 0
         _protect_thread_starts()
         _protect_opens()
+        _protect_subprocesses()
 
     def submit_throttled(self, call: Call) -> Call:
         """Run ``call`` when the throttle allows."""
@@ -322,6 +329,12 @@ class CallPool:
             return self._queue.get()
 
 
+def without_abort(step: Callable[[], _T]) -> _T:
+    """Run a short step in any thread. If that thread runs a call, an abort is deferred until the step is done."""
+    call: Call | None = getattr(_here, "call", None)
+    return step() if call is None else call.without_abort(step)
+
+
 def _protect_thread_starts() -> None:
     """Patch ``Thread.start`` so that no call is aborted while it starts a thread, even in a script or a library.
 
@@ -332,10 +345,7 @@ def _protect_thread_starts() -> None:
     def start(thread: threading.Thread) -> None:
         call: Call | None = getattr(_here, "call", None)
         threads.assign(thread, threads.owner_of(threading.current_thread()) if call is None else call.resource)
-        if call is None:
-            _start_thread(thread)
-        else:
-            call.without_abort(lambda: _start_thread(thread))
+        without_abort(lambda: _start_thread(thread))
 
     threading.Thread.start = start  # type: ignore[method-assign, assignment]
 
@@ -360,6 +370,24 @@ def _open_or_close(*arguments: Any, **options: Any) -> int:
             os.close(opened[0])
         raise
     return opened[0]
+
+
+def _protect_subprocesses() -> None:
+    """Replace ``subprocess.Popen`` with a class that tolerates an abort, even in a script or a library."""
+    subprocess.Popen = _AbortablePopen  # type: ignore[misc]
+
+
+class _AbortablePopen(subprocess.Popen[Any]):
+    """A Popen that neither hangs nor closes a descriptor twice if it is aborted."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        # An abort can leave this lock held, and leaving the ``with`` block takes it again.
+        self._waitpid_lock = threading.RLock()
+
+    def _close_pipe_fds(self, *numbers: int) -> None:
+        # If this is interrupted, Popen closes all the pipes again, although other threads may have reused the numbers.
+        without_abort(partial(super()._close_pipe_fds, *numbers))  # type: ignore[misc]
 
 
 def _release_import_lock() -> None:

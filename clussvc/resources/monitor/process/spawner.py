@@ -26,6 +26,7 @@ from clussvc.linux.process.run_as import RunAs
 from clussvc.linux.syscalls import pidfd_open, private_host_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
+from clussvc.resources.monitor.calls.workers import without_abort
 from clussvc.resources.monitor.process.tags import ProcessTags
 from clussvc.resources.sdk.errors import describe_error
 
@@ -132,14 +133,24 @@ class Spawner:
         """Return whether the caller is the spawner thread."""
         return threading.current_thread() is self._thread
 
-    def spawn(self, request: SpawnRequest) -> ManagedProcess:
-        """Start a process. Raises ClusterError: ``not-permitted``, ``program-not-found``, ``start-failed``."""
-        answer: _Answer = queue.SimpleQueue()
-        self._requests.put((request, self._command(request), answer))
-        outcome = answer.get()
-        if isinstance(outcome, ClusterError):
-            raise outcome
-        return outcome
+    def spawn(self, request: SpawnRequest, record: Callable[[ManagedProcess], None]) -> ManagedProcess:
+        """Start a process. Raises ClusterError: ``not-permitted``, ``program-not-found``, ``start-failed``.
+
+        A process that has started is passed to ``record``, even if the caller is aborted meanwhile.
+        """
+        command = self._command(request)
+
+        def start() -> ManagedProcess:
+            answer: _Answer = queue.SimpleQueue()
+            self._requests.put((request, command, answer))
+            outcome = answer.get()
+            if isinstance(outcome, ClusterError):
+                raise outcome
+            record(outcome)
+            return outcome
+
+        # An aborted caller would also close the output descriptor before the spawner thread has used it.
+        return without_abort(start)
 
     def _work(self) -> None:
         while True:

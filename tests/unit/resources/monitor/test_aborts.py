@@ -141,7 +141,7 @@ def test_the_spawner_survives_an_aborted_request():
 
     def ask():
         try:
-            spawner.spawn(request)
+            spawner.spawn(request, lambda _: None)
         except ClusterError:
             return
         pytest.fail("it was not allowed")
