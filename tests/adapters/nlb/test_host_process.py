@@ -44,6 +44,8 @@ PRIVATE = {
     "HostParameters": ["NODE1 priority=1", "NODE2 priority=2"],
     "PortRules": ["All 80 TCP Multiple None"],
     "AliveMsgPeriod": 20,
+    # A host that stalls for this many periods drops its map, so they must outlast the stalls of a busy machine.
+    "AliveMsgTolerance": 100,
 }
 
 
@@ -354,14 +356,13 @@ def test_a_second_cluster_on_an_interface_fails_at_once(process: Process, tmp_pa
 
 def test_drain_waits_for_an_open_connection(process: Process) -> None:
     """The neighbour opens a real connection through the filter just before the drain starts."""
-    # A host that misses a few heartbeats drops its map, so the period must outlast a busy machine's stalls.
-    process.send(facts(DrainSeconds=30, AliveMsgPeriod=500))
+    process.send(facts(DrainSeconds=30))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
     client = process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 10)
     accepted, _ = server.accept()
     accepted.settimeout(30)
-    process.send(facts(DrainSeconds=30, AliveMsgPeriod=500, HostStates=["NODE1 drainstop"]))
+    process.send(facts(DrainSeconds=30, HostStates=["NODE1 drainstop"]))
     client.sendall(b"still here")
     assert accepted.recv(100) == b"still here"
     begun_s = time.monotonic()
@@ -380,7 +381,7 @@ def test_drain_waits_for_an_open_connection(process: Process) -> None:
 
 
 def test_drain_does_not_wait_for_the_timeout_of_closed_connections(process: Process) -> None:
-    process.send(facts(DrainSeconds=30, TCPConnectionTimeout=3600, AliveMsgPeriod=200))
+    process.send(facts(DrainSeconds=30, TCPConnectionTimeout=3600))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     with process.cable.here.call(socket.create_server, ("192.0.2.10", 80)) as server:
         process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 10).close()
