@@ -11,6 +11,8 @@
 | Online | it has failed, and maintenance mode prevents the restart | Failed |
 | Pending or Offline | it has used up its restarts, has failed again, and has not been online since | Failed |
 
+Resources that their node may still be stopping are Offline Pending instead of Offline.
+
 The result is for display only. Decisions always use the log.
 """
 

@@ -192,7 +192,7 @@ def _ran_after(whole: _Report, loss: _Loss) -> bool:
 
 
 def _ends(report: _Report, loss: _Loss) -> bool:
-    """Return whether the loss was recorded after this cluster outage had begun."""
+    """Return whether this cluster outage may have caused the loss, which was then recorded after it had begun."""
     if loss.entry.at_ms > report.began_ms + report.uncertainty_ms:
         return True
     # If the node was lost again before the report, the outage may have caused only that later loss.
