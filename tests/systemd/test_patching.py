@@ -4,6 +4,7 @@ The tests share one cluster and run in order. Each machine has its own overlay o
 """
 
 import json
+import re
 import subprocess
 from datetime import UTC, datetime, timedelta
 
@@ -199,12 +200,14 @@ def test_an_update_that_breaks_a_service_spares_its_last_node(site):
 
     output = first.sh("cluster patch", fails=True)
 
-    assert "APP has failed on node" in output
+    # Which of the other nodes got the update depends on the order, and so on the groups that each one owns.
+    broken = re.search(r"APP has failed on (node[23])", output)
+    assert broken, output
     assert "APP is online on node1" in output
     assert first.sh("cat /root/app; systemctl is-active app") == "exec sleep 2000000\nactive\n"
     assert site.states() == ["Up"] * 3
 
-    first.sh("cluster group move APP node2 --no-wait")
+    first.sh(f"cluster group move APP {broken[1]} --no-wait")
     eventually(lambda: "crash loop" in first.run("cluster", "status").stdout, "status shows it", timeout_s=60)
     site.publish("echo 'exec sleep 2000000' >/root/app")
     for host in site.hosts.values():
