@@ -81,7 +81,8 @@ def test_exactly_one_node_continues_after_a_partition(cluster: Cluster) -> None:
     other = next(node for node in cluster.lab.nodes if node is not leader)
     cluster.command("group", "WEB", f"/moveto:{other.name}", "/wait:60", on=leader)
     assert cluster.process(other, WORKER) is not None
-    other.cut()
+    # The link stays up, so that either winner can serve. A busy node may notice a lost link only after it has won.
+    other.mute()
     eventually(
         lambda: (
             sum(cluster.is_active_member(node) for node in (leader, other)) == 1
