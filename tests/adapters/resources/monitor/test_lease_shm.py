@@ -17,6 +17,9 @@ from clussvc.resources.monitor.failsafe.deadman import Deadman
 from clussvc.resources.monitor.failsafe.lease_shm import SharedLease, make_lease_memory
 from tests.adapters.resources.conftest import Driver, wait_until
 
+LEASE_MS = 2_000
+"""Longer than the stalls of a busy machine."""
+
 
 class Watched:
     """A deadman, its shared lease, and the times at which it fired."""
@@ -62,11 +65,12 @@ def test_the_shared_lease_round_trips() -> None:
 
 def test_a_lease_is_extended_through_shared_memory_alone(watched: Watched) -> None:
     """Each extension is written before the previous expiry. The deadman fires when they stop."""
-    watched.word.write(1, boottime_ms() + 500)
-    watched.deadman.extend(boottime_ms() + 500)
-    for _ in range(20):
+    first_ms = boottime_ms() + LEASE_MS
+    watched.word.write(1, first_ms)
+    watched.deadman.extend(first_ms)
+    while boottime_ms() < first_ms + LEASE_MS:
         time.sleep(0.1)
-        watched.word.write(1, boottime_ms() + 500)
+        watched.word.write(1, boottime_ms() + LEASE_MS)
         assert watched.deadman.lease_runs()
     assert [] == watched.fired
 
@@ -92,11 +96,11 @@ def test_after_a_gap_the_next_lease_counts(watched: Watched) -> None:
     watched.word.write(1, boottime_ms() + 20)
     watched.deadman.extend(boottime_ms() + 20)
     wait_until(lambda: watched.fired, "it fires")
-    watched.word.write(2, boottime_ms() + 300)
-    watched.deadman.extend(boottime_ms() + 300)
+    sent_ms = boottime_ms() + LEASE_MS
+    watched.word.write(2, sent_ms)
+    watched.deadman.extend(sent_ms)
     watched.word.write(2, boottime_ms() + 60_000)
-    begun_ms = boottime_ms()
-    wait_until(lambda: boottime_ms() > begun_ms + 600, "the end that was sent has passed")
+    wait_until(lambda: boottime_ms() > sent_ms + 300, "the end that was sent has passed")
 
     assert 1 == len(watched.fired)
     assert watched.deadman.lease_runs()

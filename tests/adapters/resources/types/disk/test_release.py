@@ -188,9 +188,10 @@ def test_an_idle_disk_that_has_died_fails(machine: Machine) -> None:
         os.truncate(machine.folder / "disk", 0)
         output("losetup", "--set-capacity", device)
 
-        # The health check syncs before it reads, and fails there if the file system has written since the sync above.
+        # If the file system has written since the sync above, the check's own sync fails, or the kernel is first.
         detail = machine.driver.wait_state(resource, ResourceState.FAILED).detail
-        assert "its first block cannot be read" in detail or "the disk does not respond" in detail
+        symptoms = "its first block cannot be read", "the disk does not respond", "or the disk has failed"
+        assert any(symptom in detail for symptom in symptoms), detail
         machine.terminate(resource)
 
 
