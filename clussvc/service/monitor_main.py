@@ -27,6 +27,7 @@ if __name__ == "__main__":
 from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
 from clussvc.resources.monitor.calls.workers import STARTS_AT_ONCE
 from clussvc.resources.monitor.failsafe.dirty_marker import mark_clean
+from clussvc.resources.monitor.failsafe.fence_record import FenceRecorder
 from clussvc.resources.monitor.failsafe.last_will import ParentService, send_will
 from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
 from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
@@ -79,6 +80,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper):  # What scripts print would otherwise stay in the buffer.
         sys.stdout.reconfigure(line_buffering=True)
     catalogue = TypeCatalogue()
+    methods = parse_methods(options.self_fence)
     with socket.socket(fileno=options.fd) as connection:
         monitor = ResourceMonitor(
             connection,
@@ -86,7 +88,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             catalogue,
             shared_lease=shared_lease,
             starts_at_once=options.parallel_starts,
-            self_fence=_make_self_fence(parse_methods(options.self_fence), options.release_budget, shared_lease),
+            self_fence=_make_self_fence(methods, options.release_budget, shared_lease, run_directory),
             keys=lambda: _secrets(options.key_file) if options.key_file is not None else [b""],
         )
         monitor.redirect_script_output()
@@ -113,7 +115,7 @@ def _secrets(in_use: Path) -> list[bytes]:
 
 
 def _make_self_fence(
-    means: tuple[SelfFenceMethod, ...], budget_ms: int, lease: SharedLease | None
+    means: tuple[SelfFenceMethod, ...], budget_ms: int, lease: SharedLease | None, run_directory: Path
 ) -> SelfFenceTimer | None:
     """Create the self-fence timer for the configured methods, or None if there are none.
 
@@ -122,13 +124,12 @@ def _make_self_fence(
     means = tuple(each for each in means if each.kind != "watchdog")
     if not means:
         return None
+    recorder = FenceRecorder(run_directory)
 
     def fence(reason: str) -> None:
-        print(f"the resource monitor fences this machine: {reason}", file=sys.stderr, flush=True)
-        fence_self(
-            means, expire_watchdog=lambda: None, report=lambda one, what: print(f"{one}: {what}", file=sys.stderr)
-        )
-        sys.stderr.flush()
+        recorder.begin(reason)
+        fence_self(means, expire_watchdog=lambda: None, report=lambda one, what: recorder.log(f"{one}: {what}"))
+        recorder.flush()
 
     if lease is None:
         return SelfFenceTimer(fence, lambda: budget_ms)

@@ -238,7 +238,7 @@ class ResourceMonitor(HandleSink):
         self._spawner.start()
         self._outputs.start()
         if self._self_fence is not None:
-            self._self_fence.start(then=lambda: self._loop.post(self._exit_if_service_gone))
+            self._self_fence.start(lambda: self._loop.post(self._exit_if_service_gone), self._running_names)
         self._deadman.start()
         self._schedule.start()
         self._schedule.every(HOUSEKEEPING_MS, "housekeeping", lambda: self._loop.post(self._housekeeping))
@@ -332,6 +332,10 @@ class ResourceMonitor(HandleSink):
             name="last",
             daemon=True,
         ).start()
+
+    def _running_names(self) -> list[str]:
+        slots = list(self._states.slots.values())
+        return [slot.spec.name for slot in slots if slot.state is not ResourceState.OFFLINE]
 
     def _exit_if_service_gone(self) -> None:
         """Exit if the process has survived self-fencing and there is no service any more."""

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
 from clussvc.ports import Clock
+from clussvc.resources.monitor.failsafe.fence_record import last_self_fence
 from clussvc.service.workers.health_probe import FILE_NAMES, WRITE_INTERVAL_S
 
 UNCERTAINTY_MS: Final = round(1_000 * WRITE_INTERVAL_S)
@@ -71,9 +72,11 @@ def earlier_outage(
     if age_ms < 0:
         return None  # The clock was set back, so the start of the outage is unknown.
     rebooted = machine_up_ms < wall_ms - record["written_ms"]
-    ending = ""
-    if rebooted and record["self_fence"]:
-        ending = f"it self-fenced, because {record['self_fence']}"
+    ending, fence_reason = "", record["self_fence"]
+    if not fence_reason and (fenced := last_self_fence(directory)) and fenced.at_ms >= record["began_ms"]:
+        fence_reason = fenced.reason[:REASON_LENGTH_MAX]
+    if rebooted and fence_reason:
+        ending = f"it self-fenced, because {fence_reason}"
     elif rebooted and _reset_by_watchdog(watchdogs):
         ending = WATCHDOG_RESET
     elif not because:

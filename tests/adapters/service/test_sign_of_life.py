@@ -1,10 +1,12 @@
 """The last sign of life, written by the health probe and read by the next service process."""
 
+import os
 from types import SimpleNamespace
 
 import pytest
 
 from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
+from clussvc.resources.monitor.failsafe import fence_record
 from clussvc.service.workers.health_probe import MEMBER_BYTES, try_to_write
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
 
@@ -45,6 +47,25 @@ def test_a_loss_of_quorum_and_self_fencing_survive_the_reset(tmp_path):
     assert read(tmp_path) == OpenOutage(
         began_ms=-60_000, because="quorum was lost; then it self-fenced, because DB hangs"
     )
+
+
+@pytest.mark.parametrize(
+    ("fenced_s", "content", "machine_up_ms", "because"),
+    [
+        (101, b"DB hangs", 9_000, "it self-fenced, because DB hangs"),
+        (101, b"\0\0", 9_000, f"it self-fenced, because {fence_record.LOST_REASON}"),
+        (99, b"of an earlier outage", 9_000, POWER_LOSS),
+        (101, b"the method had no effect", 99_000, SERVICE_EXIT),
+    ],
+)
+def test_self_fencing_by_a_monitor_survives_the_reset(tmp_path, fenced_s, content, machine_up_ms, because):
+    write(tmp_path, 100)
+    path = tmp_path / "default" / fence_record.FILE_NAME
+    path.parent.mkdir()
+    path.write_bytes(content)
+    os.utime(path, (fenced_s, fenced_s))
+
+    assert because == read(tmp_path, machine_up_ms=machine_up_ms).because
 
 
 def test_torn_outdated_and_future_records_are_ignored(tmp_path):

@@ -198,8 +198,9 @@ def terminate(resource):
 """
 
 
-def test_a_node_reports_why_it_self_fenced(cluster: Cluster) -> None:
-    """The node is isolated, and one of its resources fails to stop."""
+@pytest.mark.parametrize("fault", ["isolated", "service killed"])
+def test_a_node_reports_why_it_self_fenced(cluster: Cluster, fault: str) -> None:
+    """One of its resources fails to stop. The service or the monitor fences the machine, whichever is first."""
     third, strip = cluster.lab[3], PowerStrip(cluster)
     written, script = third.config.read_text(), strip.directory / "stuck.py"
     try:
@@ -215,7 +216,10 @@ def test_a_node_reports_why_it_self_fenced(cluster: Cluster) -> None:
             "res", "DB", "/create", "/group:STUCK", "/type:Generic Script", "/priv", f"ScriptFilepath={script}"
         )
         cluster.command("group", "STUCK", "/on:NODE3", "/wait:60")
-        third.mute()
+        if fault == "isolated":
+            third.mute()
+        else:
+            third.kill_service()
         eventually(lambda: strip.switched, "the node self-fences")
     finally:
         strip.close()
@@ -225,4 +229,4 @@ def test_a_node_reports_why_it_self_fenced(cluster: Cluster) -> None:
     cluster.command("group", "STUCK", "/off", "/wait:60")
     cluster.command("res", "DB", "/delete")
     cluster.command("group", "STUCK", "/delete")
-    assert "NODE3 self-fenced" in output and "DB" in output, output
+    assert " self-fenced" in output and "DB" in output, output

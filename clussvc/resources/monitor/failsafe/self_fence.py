@@ -10,13 +10,14 @@ A dedicated thread waits for the deadline. It is created in advance and shares n
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from clussvc.linux.clock import SLOWEST_RATE
 from clussvc.linux.syscalls import boottime_ms
 
 POLL_INTERVAL_MS = 50
 """How late the deadline may be noticed when thread timeouts are unreliable, as after a suspend."""
+NAMES_MAX = 10
 
 
 class SelfFenceTimer:
@@ -35,9 +36,12 @@ class SelfFenceTimer:
         self._count = 0
         self._thread = threading.Thread(target=self._watch, name="last-resort", daemon=True)
 
-    def start(self, then: Callable[[], None]) -> None:
-        """Start the timer thread. It calls ``then`` if the process is still alive after fencing."""
-        self._then = then
+    def start(self, then: Callable[[], None], running: Callable[[], Sequence[str]] = tuple) -> None:
+        """Start the timer thread. It calls ``then`` if the process is still alive after fencing.
+
+        ``running`` returns the names of the resources that are not known to have stopped. It must not block.
+        """
+        self._then, self._running = then, running
         self._thread.start()
 
     def arm(self, lease_ended_ms: int, reason: str) -> int:
@@ -78,7 +82,12 @@ class SelfFenceTimer:
                 del self._armed[number]
                 self._changed.release()
                 try:
-                    self._fence(reason)
+                    self._fence(_with_names(reason, self._running()))
                     self._then()
                 finally:
                     self._changed.acquire()
+
+
+def _with_names(reason: str, names: Sequence[str]) -> str:
+    more = " and more" if len(names) > NAMES_MAX else ""
+    return f"{reason} (it ran {', '.join(names[:NAMES_MAX])}{more})" if names else reason

@@ -10,6 +10,7 @@ from pathlib import Path
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.monitor_messages import DeadmanFired
 from clussvc.model.states import ResourceState
+from clussvc.resources.monitor.failsafe.fence_record import last_self_fence
 from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
 from tests.adapters.resources.conftest import COMMAND, Driver, marked, spec, wait_until
 
@@ -19,6 +20,27 @@ def online(resource):
     pass
 def terminate(resource):
     time.sleep({seconds})
+def offline(resource):
+    pass
+def looks_alive(resource):
+    return True
+is_alive = looks_alive
+"""
+
+BLOCKED_LOG = """
+import contextlib, os, time
+read, write = os.pipe()
+def online(resource):
+    os.set_blocking(write, False)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            os.write(write, b"x" * 4096)
+    os.set_blocking(write, True)
+    os.dup2(write, 2)
+def terminate(resource):
+    while not os.path.exists({release!r}):
+        time.sleep(0.05)
+    os.read(read, 1 << 20)
 def offline(resource):
     pass
 def looks_alive(resource):
@@ -50,6 +72,22 @@ def test_a_slow_termination_fences_the_machine(tmp_path: Path) -> None:
         assert not any(isinstance(report, DeadmanFired) for report in driver.reports)
         driver.wait(DeadmanFired)
     finally:
+        driver.finish()
+    reason = last_self_fence(tmp_path).reason
+    assert reason.startswith("the lease of this node expired") and reason.endswith("(it ran slow)"), reason
+
+
+def test_fencing_does_not_wait_for_the_log(tmp_path: Path) -> None:
+    """A full pipe stands in for a log on a disk that hangs."""
+    mark, release, path = tmp_path / "fenced", tmp_path / "release", tmp_path / "blocked.py"
+    path.write_text(BLOCKED_LOG.format(release=str(release)))
+    driver = Driver(tmp_path / "run", command=fenced_by(mark, 200)).start()
+    try:
+        assert driver.online(spec("blocked", "Generic Script", ScriptFilepath=str(path))).state is ResourceState.ONLINE
+        driver.expire_lease()
+        wait_until(mark.exists, "the machine is fenced")
+    finally:
+        release.touch()
         driver.finish()
 
 
