@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 import time
@@ -20,6 +21,7 @@ from clussvc.global_update.updates import (
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.records import Selection
+from clussvc.model.view import SuspensionView
 from cluster_cli.main import execute
 from cluster_cli.output import overview
 from tests.cli.configuration.linux_style import linux_style
@@ -240,3 +242,17 @@ def test_a_change_that_was_reverted_is_not_offered_for_an_undo(cluster):
     assert ("reverted an earlier change" in revert, "reverted an earlier change" in change) == (True, False)
     again = cluster("res APP /priv CommandLine=/bin/false", "explain APP /changes").splitlines()
     assert "has undone" not in again[0] + again[2]
+
+
+def test_a_suspension_is_explained_once_although_its_duration_grows(cluster, monkeypatch):
+    cluster("group WEB /online")
+    view, durations_ms = cluster.access.view(), itertools.count(1_000, 100)
+    web = cluster.access.config().group_named("WEB").id
+
+    def suspended():
+        suspension = SuspensionView(cause="quorum was lost", duration_ms=next(durations_ms), resources=())
+        return replace(view, holds_quorum=False, suspended={web: suspension})
+
+    monkeypatch.setattr(cluster.access, "view", suspended)
+
+    assert 1 == cluster("explain WEB").count("it has been suspended for")

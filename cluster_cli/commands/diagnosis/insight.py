@@ -56,16 +56,18 @@ def explain_object(
     for note in data.get("notes", ()):
         session.note(note)
     if data["kind"] == "group" and not any(requested):
-        screen = explain(session, name, data["parts"][0][1])
+        is_suspended = any(problem["code"] == "group-suspended" for problem in data.get("problems", ()))
+        screen = explain(session, name, data["parts"][0][1], with_owner=not is_suspended)
         return replace(screen, data={**screen.data, "problems": data["problems"]}) if "problems" in data else screen
     return Screen(text=paragraphs([], data["parts"]).lstrip("\n"), data=data)
 
 
-def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen:
-    """Explain why a group is on its current node."""
+def explain(session: Session, name: str, problems: Sequence[str] = (), *, with_owner: bool = True) -> Screen:
+    """Explain why a group is on its current node. ``with_owner`` is false if the problems tell where it is."""
     data = session.call(api.group.explain(name))
     candidates = ("Nodes, in order of preference:", [one["words"] for one in data["candidates"]])
-    first = [line for line in (data["owner"], data["because"], data["next"]) if line and line not in problems]
+    owner = data["owner"] if with_owner else ""
+    first = [line for line in (owner, data["because"], data["next"]) if line and line not in problems]
     return Screen(
         text=paragraphs([], [("", list(problems)), ("", first), candidates, ("Policies:", data["policies"])]).lstrip(
             "\n"
