@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import REPOSITORY, eventually
+from tests.cluster.timing import LONG_LEASE
 from tests.systemd.machine import MEMORY, MEMORY_HOG, Machine, read_if_exists
 
 UNIT = "/etc/systemd/system/clussvc.service"
@@ -71,6 +72,7 @@ def node(installed: Machine) -> Machine:
     eventually(lambda: log.exists() and "node.admitted" in log.read_text(), "the node is a member", timeout_s=60)
     application = f"{sys.executable} {MEMORY_HOG} {directory}/greed {directory}/diary"
     for args in (
+        ("/prop", f"TimingProfile={LONG_LEASE}"),
         ("group", "G", "/create"),
         ("res", "DB", "/create", "/group:G", "/type:Generic Service", "/priv", "ServiceName=db"),
         ("res", "FRONT", "/create", "/group:G", "/type:Generic Application", "/priv", f"CommandLine={application}"),
