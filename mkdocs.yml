@@ -205,3 +205,4 @@ nav:
           - decisions/operations.md
           - decisions/interfaces.md
           - decisions/resource-types.md
+          - decisions/guarded-paths.md

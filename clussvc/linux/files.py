@@ -1,6 +1,7 @@
 """Helpers for files, above all atomic writes: a file has either its old or its new contents, even after a crash.
 
-The contents go to a temporary file, which is synced (fsync) and then replaces the target by an atomic rename.
+The contents go to a temporary file, which is synced (fsync) and then replaces the target by an atomic rename. Given a
+``GuardedPath``, every helper is as safe as its methods.
 """
 
 from __future__ import annotations
@@ -9,11 +10,11 @@ import contextlib
 import fcntl
 import json
 import os
-import pwd
-import shutil
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from clussvc.linux.guarded import GuardedPath
+from clussvc.linux.process.run_as import owner_ids
 from clussvc.linux.space_reserve import with_reserve
 from clussvc.model.errors import ClusterError
 
@@ -51,16 +52,16 @@ def replace_file(
 
     def write() -> None:
         new.unlink(missing_ok=True)  # A leftover file might be readable by others.
-        with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as stream:
+        with os.fdopen(_create(new, mode), "wb") as stream:
             if owner:
-                os.fchown(stream.fileno(), pwd.getpwnam(owner).pw_uid, -1)
+                os.fchown(stream.fileno(), owner_ids(owner, "")[0], -1)
             stream.write(content)
             stream.flush()
             if modified_s is not None:
                 os.utime(stream.fileno(), (modified_s, modified_s))
             if durable:
                 os.fsync(stream.fileno())
-        os.replace(new, path)
+        new.replace(path)
 
     try:
         # Each attempt writes a new file, so a failed sync is never repeated on the same data.
@@ -73,10 +74,22 @@ def replace_file(
         sync_directory(path.parent)
 
 
+def _create(path: Path, mode: int) -> int:
+    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
+    return path.open_descriptor(flags, mode) if isinstance(path, GuardedPath) else os.open(path, flags, mode)
+
+
+def _open_directory(directory: Path, flags: int) -> int:
+    if not isinstance(directory, GuardedPath):
+        return os.open(directory, flags | os.O_DIRECTORY)
+    with directory.pinned() as pinned:
+        return os.open(pinned, flags | os.O_DIRECTORY)
+
+
 @contextlib.contextmanager
 def locked_directory(directory: Path, how: int = fcntl.LOCK_SH) -> Iterator[None]:
     """Lock a directory, which blocks :func:`replace_together` in every process. Raises OSError."""
-    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    handle = _open_directory(directory, os.O_RDONLY)
     try:
         fcntl.flock(handle, how)
         yield
@@ -109,7 +122,7 @@ def finish_change(directory: Path) -> None:
             if not stays:
                 (directory / name).unlink(missing_ok=True)
             elif (new := directory / f"{CHANGE}.{name}").exists():
-                os.replace(new, directory / name)
+                new.replace(directory / name)
     sync_directory(directory)
     (directory / CHANGE).unlink()
     sync_directory(directory)
@@ -117,7 +130,7 @@ def finish_change(directory: Path) -> None:
 
 def sync_directory(directory: Path) -> None:
     """Make the entries of a directory durable. Raises OSError."""
-    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    handle = _open_directory(directory, os.O_RDONLY)
     try:
         os.fsync(handle)
     finally:
@@ -126,10 +139,7 @@ def sync_directory(directory: Path) -> None:
 
 def remove_path(path: Path) -> None:
     """Remove a file, a link or a whole directory, if it exists. Raises OSError."""
-    if path.is_dir() and not path.is_symlink():
-        shutil.rmtree(path)
-    else:
-        path.unlink(missing_ok=True)
+    GuardedPath(path).remove_tree()
 
 
 def read_or_empty(path: Path) -> str:
@@ -150,7 +160,10 @@ def read_record(path: Path) -> dict[str, str]:
 
 @contextlib.contextmanager
 def short_path(directory: Path, name: str) -> Iterator[str]:
-    """Provide a path that fits into a socket address, however long that of the directory is. Raises OSError."""
+    """Provide a path that fits into a socket address, however long that of the directory is. Raises OSError.
+
+    The directory must be root's own. For a socket in another user's directory, see ``GuardedPath.pinned``.
+    """
     handle = os.open(directory, os.O_PATH | os.O_DIRECTORY)
     try:
         yield f"/proc/self/fd/{handle}/{name}"

@@ -13,6 +13,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, TypeVar
 
+from clussvc.linux.guarded import GuardedPath
+
 RESERVE_NAME: Final = "clussvc.reserve"
 """The file's name in ``run`` below the data directory."""
 RESERVE_BYTES: Final = 4 * 1024 * 1024
@@ -49,8 +51,7 @@ def with_reserve(path: Path, write: Callable[[], _T]) -> _T:
 def _release(path: Path, count: int) -> bool:
     for directory in path.parents:
         with contextlib.suppress(OSError):
-            flags = os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
-            descriptor = os.open(directory / "run" / RESERVE_NAME, flags)
+            descriptor = GuardedPath(directory, "run", RESERVE_NAME).open_descriptor(os.O_WRONLY | os.O_NOFOLLOW)
             try:
                 status = os.fstat(descriptor)
                 if status.st_size and status.st_nlink == 1:

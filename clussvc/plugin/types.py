@@ -1,5 +1,6 @@
 """What a resource type needs: its base class, its declaration, the handle of its resource, and helpers."""
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -43,6 +44,7 @@ __all__ = [
     "ExternalLog",
     "FilePattern",
     "Finished",
+    "GuardedPath",
     "HostNeeds",
     "HostServer",
     "NodeView",
@@ -61,6 +63,7 @@ __all__ = [
     "ResourceView",
     "StateChangeReason",
     "Trial",
+    "UnsafePathError",
     "Verdict",
     "advice",
     "command",

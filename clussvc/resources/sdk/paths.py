@@ -6,25 +6,25 @@ import contextlib
 import hashlib
 import os
 import pwd
-import shutil
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND
 from clussvc.resources.types.base import Resource
 
-RUNTIME_ROOT: Final = Path("/run/clussvc-servers")
+RUNTIME_ROOT: Final = GuardedPath("/run/clussvc-servers")
 
 
-def on_disk(resource: Resource, path: str) -> Path:
+def on_disk(resource: Resource, path: str) -> GuardedPath:
     """Resolve a relative path against the mount point of the nearest disk on which the resource depends.
 
     An absolute path is only normalised. Raises ClusterError(``no-provider``).
     """
     if path.startswith("/"):
-        return Path(os.path.normpath(path))
+        return GuardedPath(os.path.normpath(path))
     disks = resource.providers(DISK_KIND)
     if not disks:
         raise ClusterError(
@@ -32,10 +32,10 @@ def on_disk(resource: Resource, path: str) -> Path:
             f"{resource.name!r} has the relative path {path!r} but depends on no Physical Disk: add that dependency, "
             "or give an absolute path",
         )
-    return Path(os.path.normpath(os.path.join(str(disks[0].MountPoint), path)))
+    return GuardedPath(os.path.normpath(os.path.join(str(disks[0].MountPoint), path)))
 
 
-def data_directory(resource: Resource, path: str, *, user: str = "", mode: int = 0o700) -> Path:
+def data_directory(resource: Resource, path: str, *, user: str = "", mode: int = 0o700) -> GuardedPath:
     """Resolve a directory like ``on_disk``, and create it if only its last component is missing.
 
     An empty directory is given to ``user``. Raises ClusterError.
@@ -57,18 +57,18 @@ def data_directory(resource: Resource, path: str, *, user: str = "", mode: int =
                 f"{directory} is owned by user id {owner}, but {user} has id {account.pw_uid} on this node. Run"
                 f" 'chown -R {user}: {directory}', and make sure that {user} has the same id on all nodes",
             )
-        os.chown(directory, account.pw_uid, account.pw_gid)
+        directory.give_to(user)
     return directory
 
 
-def private_run_directory(resource: Resource) -> Path:
+def private_run_directory(resource: Resource) -> GuardedPath:
     """Return a directory for files that concern only this resource on this node."""
-    directory = resource.run_folder / "own" / quote(resource.id, safe="")
+    directory = GuardedPath(resource.run_folder, "own", quote(resource.id, safe=""))
     directory.mkdir(0o700, parents=True, exist_ok=True)
     return directory
 
 
-def runtime_directory(resource: Resource, *, user: str = "") -> Path:
+def runtime_directory(resource: Resource, *, user: str = "") -> GuardedPath:
     """Return a local directory for a server's generated configuration and sockets, safe from a full shared disk.
 
     Unlike ``private_run_directory`` it has a short path, the same on every node, that the server's ``user`` can reach.
@@ -79,23 +79,23 @@ def runtime_directory(resource: Resource, *, user: str = "") -> Path:
         directory.parent.chmod(0o755)
     directory.mkdir(0o750, exist_ok=True)
     if user:
-        account = pwd.getpwnam(user)
-        os.chown(directory, account.pw_uid, account.pw_gid)
+        directory.give_to(user)
     return directory
 
 
 def remove_runtime_directory(resource: Resource) -> None:
     """Remove the resource's runtime directory."""
-    shutil.rmtree(_runtime_path(resource), ignore_errors=True)
+    _runtime_path(resource).remove_tree(ignore_errors=True)
 
 
-def _runtime_path(resource: Resource) -> Path:
+def _runtime_path(resource: Resource) -> GuardedPath:
     root = RUNTIME_ROOT if os.access(RUNTIME_ROOT.parent, os.W_OK) else resource.run_folder
-    return root / hashlib.sha256(resource.id.encode()).hexdigest()[:16]
+    return GuardedPath(root, hashlib.sha256(resource.id.encode()).hexdigest()[:16])
 
 
 def link_from_disk(resource: Resource, link: Path, target: Path) -> None:
     """Create a symbolic link for administrators on the group's disk. A correct existing link needs no free space."""
+    link = GuardedPath(link)
     with contextlib.suppress(OSError):
         if link.readlink() == target:
             return
@@ -120,6 +120,6 @@ def addresses(resource: Resource, *, or_local: bool = False) -> tuple[str, ...]:
     return tuple(str(each.Address).partition("/")[0] for each in found)
 
 
-def node_run_directory(resource: Resource) -> Path:
+def node_run_directory(resource: Resource) -> GuardedPath:
     """Return the parent of the run directories of this node's monitors, which resources in different monitors share."""
-    return resource.run_folder.parent
+    return GuardedPath(resource.run_folder.parent)
