@@ -44,6 +44,9 @@ BY_NAME = {
     *("open", "io.open", "io.FileIO", "gzip.open", "tarfile.open", "glob.glob", "glob.iglob", "sqlite3.connect"),
     *("pathlib.Path", "pathlib.PosixPath", "filecmp.cmp"),
 }
+NEVER_FOLLOWING = {"os.lstat", "os.mkdir", "os.mkfifo", "os.rename", "os.replace", "os.rmdir", "os.unlink"}
+"""These are safe with one name in a directory that is open."""
+HELD_FILE = re.compile(r"(descriptor|pinned)$|\.open_descriptor\(")
 DIRECTORY_OPTIONS = ("cwd", "dir")
 """Options by which ``subprocess`` and ``tempfile`` enter a directory."""
 
@@ -77,12 +80,16 @@ def uses_a_name(call, imported):
     options = {keyword.arg: keyword.value for keyword in call.keywords}
     if name.startswith(("subprocess.", "tempfile.")):
         return any(option in options and not is_system_path(options[option]) for option in DIRECTORY_OPTIONS)
+    if name.endswith((".hardlink_to", ".link_to")):
+        return True
     if name in ("map", "filter") and call.args:
         return full_name(call.args[0], imported) in BY_NAME
     if name not in BY_NAME or not call.args or is_system_path(call.args[0]):
         return False
-    opens_a_descriptor = name == "open" and ast.unparse(call.args[0]).endswith("descriptor")
-    return not opens_a_descriptor
+    is_relative = any(option and option.endswith("dir_fd") for option in options)
+    if is_relative and name in NEVER_FOLLOWING:
+        return False
+    return not HELD_FILE.search(ast.unparse(call.args[0]))
 
 
 def unguarded_calls(source):
@@ -123,6 +130,7 @@ def test_files_are_reached_through_guarded_paths(name):
         "from os import chmod\nchmod(folder, 0o700)",
         "import os\nfound = filter(os.path.isdir, folders)",
         "open(folder / 'log', 'a')",
+        "import os\nos.chown(name, 0, 0, dir_fd=parent)",
         "open(folder)  # unguarded:",
         "import subprocess\nsubprocess.Popen(argv, cwd=folder, user=user)",
     ],
@@ -137,6 +145,7 @@ def test_a_plain_call_is_found(source):
         "GuardedPath(values['Folder']).read_text()",
         "from pathlib import Path\nPath(f'/proc/{pid}/status').read_text()",
         "open(descriptor, 'wb')",
+        "import os\nos.unlink(name, dir_fd=parent)",
         "# unguarded: the directory is root's own\nopen(name)",
     ],
 )

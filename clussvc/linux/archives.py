@@ -1,6 +1,7 @@
 """Archives: packs a file or directory, with contents, owners and modes, into one value and unpacks it.
 
-Equal files give equal values, regardless of when and on which machine they were written.
+Equal files give equal values, regardless of when and on which machine they were written. Another user may be
+changing the files, so they are reached by descriptors, and links below the path are never followed.
 """
 
 from __future__ import annotations
@@ -11,24 +12,21 @@ import os
 import pwd
 import stat
 import zlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Generator, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
-from clussvc.linux.files import remove_path
+from clussvc.linux.guarded import GuardedPath, UnsafePathError, trees
+from clussvc.linux.guarded.permissions import OpenFile
+from clussvc.linux.guarded.trees import KEPT, NEW
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
 
 ENTRIES_MAX: Final = 2_000
 BYTES_MAX: Final = 16 * 1024 * 1024
 """Maximum total size of all files before compression."""
-
-_NEW: Final = ".clussvc-new"
-"""Suffix of a file that is being written."""
-KEPT: Final = ".clussvc-kept"
-"""Suffix of a directory with backups of displaced files. It is neither packed nor removed."""
 
 
 class _Entry(msgspec.Struct, array_like=True):
@@ -45,37 +43,41 @@ class _Entry(msgspec.Struct, array_like=True):
 
 def change_signature(path: Path) -> tuple[object, ...]:
     """Return a value that differs after every change, without reading the files. Raises OSError and ClusterError."""
-    return tuple(
-        (str(each), found.st_ino, found.st_ctime_ns, found.st_size, found.st_mode) for each, found in _walk(path)
-    )
+    with contextlib.closing(_walk(GuardedPath(path))) as files:
+        statuses = [(name, file.status) for name, file in files]
+    return tuple((name, each.st_ino, each.st_ctime_ns, each.st_size, each.st_mode) for name, each in statuses)
 
 
 def pack(path: Path) -> bytes:
     """Pack a path. Raises OSError, and ClusterError(``cannot-follow``) if it cannot be packed."""
-    entries, size = [], 0
-    for each, found in _walk(path):
-        data = b""
-        if stat.S_ISLNK(found.st_mode):
-            data = os.fsencode(os.readlink(each))
-        elif stat.S_ISREG(found.st_mode):
-            # Do not follow a link that has just replaced the file.
-            with open(os.open(each, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), "rb") as file:
-                data = file.read(BYTES_MAX - size + 1)
-        size += len(data)
-        if size > BYTES_MAX:
-            raise ClusterError("cannot-follow", f"{path} has more than {BYTES_MAX} bytes")
-        entries.append(
-            _Entry(
-                name="" if each == path else str(each.relative_to(path)),
-                mode=found.st_mode,
-                user=_name(pwd.getpwuid, found.st_uid),
-                uid=found.st_uid,
-                group=_name(grp.getgrgid, found.st_gid),
-                gid=found.st_gid,
-                data=data,
-            )
-        )
+    entries = []
+    left_bytes = BYTES_MAX
+    with contextlib.closing(_walk(GuardedPath(path))) as files:
+        for name, file in files:
+            entry = _read(name, file, left_bytes + 1)
+            left_bytes -= len(entry.data)
+            if left_bytes < 0:
+                raise ClusterError("cannot-follow", f"{path} has more than {BYTES_MAX} bytes")
+            entries.append(entry)
     return zlib.compress(msgspec.msgpack.encode(entries, enc_hook=encodable), 9)
+
+
+def _read(name: str, file: OpenFile, bytes_max: int) -> _Entry:
+    status = file.status
+    data = b""
+    if stat.S_ISLNK(status.st_mode):
+        data = file.link_target()
+    elif stat.S_ISREG(status.st_mode):
+        data = file.read(bytes_max)
+    return _Entry(
+        name=name,
+        mode=status.st_mode,
+        user=_name(pwd.getpwuid, status.st_uid),
+        uid=status.st_uid,
+        group=_name(grp.getgrgid, status.st_gid),
+        gid=status.st_gid,
+        data=data,
+    )
 
 
 def is_packed(value: bytes) -> bool:
@@ -100,82 +102,102 @@ def unpack(path: Path, value: bytes) -> bool:
         entries = msgspec.msgpack.decode(zlib.decompress(value), type=list[_Entry])
     except (zlib.error, msgspec.MsgspecError) as error:
         raise ClusterError("malformed-value", f"the saved contents of {path} cannot be read: {error}") from error
-    path.parent.mkdir(parents=True, exist_ok=True)
-    wanted = {path / entry.name for entry in entries}
-    for entry in entries:
-        _write(path / entry.name, entry)
-    for directory in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
-        for extra in {*directory.iterdir()} - wanted:
-            if not extra.name.endswith(KEPT) and not _is_special(extra.lstat()):
-                remove_path(extra)
+    children: dict[str, dict[str, _Entry]] = {entry.name: {} for entry in entries}
+    for entry in entries[1:]:
+        directory, name = os.path.split(entry.name)
+        children[directory][name] = entry
+    target = GuardedPath(path)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with target.in_parent() as (parent, name):
+        _write(parent, name, entries[0], children)
     return True
 
 
 def describe(paths: Iterable[str]) -> dict[str, str]:
-    """Map each existing path to the reason why its file type cannot be packed, or to "" if it can."""
-    found = {}
+    """Map each existing path to the reason why it cannot be packed, or to "" if it can."""
+    reasons = {}
     for path in paths:
-        with contextlib.suppress(OSError):
-            found[path] = _unsuitable(Path(path))
-    return found
-
-
-def _unsuitable(path: Path) -> str:
-    found = path.lstat()
-    if stat.S_ISLNK(found.st_mode):
-        return f"{path} is a link; name its target, {os.path.realpath(path)}"
-    return f"{path} is a FIFO, socket or device; name a file or directory" if _is_special(found) else ""
-
-
-def _is_special(found: os.stat_result) -> bool:
-    """Return whether this is a FIFO, socket or device, which has no contents to save."""
-    return stat.S_IFMT(found.st_mode) not in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
-
-
-def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
-    """Yield the path and everything below it in a deterministic order."""
-    if reason := _unsuitable(path):
-        raise ClusterError("cannot-follow", reason)
-    left, waiting = ENTRIES_MAX, [path]
-    while waiting:
-        each = waiting.pop()
-        left -= 1
-        if left < 0:
-            raise ClusterError("cannot-follow", f"{path} has more than {ENTRIES_MAX} files and directories")
-        found = each.lstat()
-        if each != path and _is_special(found):
+        try:
+            with GuardedPath(path).in_parent() as (parent, name), trees.entry(parent, name) as file:
+                reasons[path] = _unsuitable(GuardedPath(path), file)
+        except UnsafePathError as error:
+            reasons[path] = str(error)
+        except OSError:
             continue
-        yield each, found
-        if stat.S_ISDIR(found.st_mode):
-            inside = (inner for inner in each.iterdir() if not inner.name.endswith((_NEW, KEPT)))
-            waiting += sorted(inside, reverse=True)
+    return reasons
 
 
-def _write(path: Path, entry: _Entry) -> None:
+def _unsuitable(path: GuardedPath, file: OpenFile) -> str:
+    if stat.S_ISLNK(file.status.st_mode):
+        return f"{path} is a link; name its target, {os.path.normpath(path.parent / os.fsdecode(file.link_target()))}"
+    return f"{path} is a FIFO, socket or device; name a file or directory" if _is_special(file) else ""
+
+
+def _is_special(file: OpenFile) -> bool:
+    """Return whether this is a FIFO, socket or device, which has no contents to save."""
+    return stat.S_IFMT(file.status.st_mode) not in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
+
+
+def _walk(path: GuardedPath) -> Generator[tuple[str, OpenFile], None, None]:
+    """Yield the path and everything below it in a deterministic order, with relative names."""
+    with path.in_parent() as (parent, name), trees.entry(parent, name) as top:
+        if reason := _unsuitable(path, top):
+            raise ClusterError("cannot-follow", reason)
+        yield "", top
+        if not top.is_directory:
+            return
+        for count, (relative, file) in enumerate(trees.descend(top.descriptor, skip=(NEW, KEPT)), start=2):
+            if count > ENTRIES_MAX:
+                raise ClusterError("cannot-follow", f"{path} has more than {ENTRIES_MAX} files and directories")
+            if not _is_special(file):
+                yield relative, file
+
+
+def _write(parent: int, name: str, entry: _Entry, children: Mapping[str, Mapping[str, _Entry]]) -> None:
+    """Write an entry, and those below it. ``children`` has the entries of each directory by their names."""
     uid = _number(lambda name: pwd.getpwnam(name).pw_uid, entry.user, entry.uid)
     gid = _number(lambda name: grp.getgrnam(name).gr_gid, entry.group, entry.gid)
-    if stat.S_ISDIR(entry.mode):
-        if path.is_symlink() or not path.is_dir():
-            remove_path(path)
-            path.mkdir(mode=0o700)
-        os.chown(path, uid, gid)
-        path.chmod(stat.S_IMODE(entry.mode))
+    if not stat.S_ISDIR(entry.mode):
+        _write_file(parent, name, entry, (uid, gid))
         return
-    new = path.with_name(path.name + _NEW)
-    remove_path(new)
+    if not _is_directory(parent, name):
+        trees.remove(parent, name)
+        os.mkdir(name, 0o700, dir_fd=parent)
+    with trees.subdirectory(parent, name) as descriptor:
+        for child, child_entry in children[entry.name].items():
+            _write(descriptor, child, child_entry, children)
+        _remove_others(descriptor, children[entry.name].keys())
+        # Last, because the new owner must not see what the directory held before.
+        os.fchown(descriptor, uid, gid)
+        os.fchmod(descriptor, stat.S_IMODE(entry.mode))
+
+
+def _write_file(parent: int, name: str, entry: _Entry, owner: tuple[int, int]) -> None:
+    new = name + NEW
+    trees.remove(parent, new)
     if stat.S_ISLNK(entry.mode):
-        new.symlink_to(os.fsdecode(entry.data))
-        os.lchown(new, uid, gid)
+        trees.create_link(parent, new, os.fsdecode(entry.data), owner)
     else:
-        with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "wb") as file:
-            file.write(entry.data)
-            os.fchown(file.fileno(), uid, gid)
-            os.fchmod(file.fileno(), stat.S_IMODE(entry.mode))
-            file.flush()
-            os.fsync(file.fileno())
-    if path.is_dir() and not path.is_symlink():
-        remove_path(path)
-    new.replace(path)
+        trees.create_file(parent, new, entry.data, owner, stat.S_IMODE(entry.mode))
+    if _is_directory(parent, name):
+        trees.remove(parent, name)
+    os.replace(new, name, src_dir_fd=parent, dst_dir_fd=parent)
+
+
+def _is_directory(parent: int, name: str) -> bool:
+    with contextlib.suppress(FileNotFoundError), trees.entry(parent, name) as file:
+        return file.is_directory
+    return False
+
+
+def _remove_others(descriptor: int, wanted: Collection[str]) -> None:
+    for name in os.listdir(descriptor):
+        if name in wanted or name.endswith(KEPT):
+            continue
+        with trees.entry(descriptor, name) as file:
+            is_special = _is_special(file)
+        if not is_special:
+            trees.remove(descriptor, name)
 
 
 def _name(lookup: Callable[[int], Any], number: int) -> str:

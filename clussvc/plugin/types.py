@@ -1,6 +1,5 @@
 """What a resource type needs: its base class, its declaration, the handle of its resource, and helpers."""
 
-from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -44,7 +43,6 @@ __all__ = [
     "ExternalLog",
     "FilePattern",
     "Finished",
-    "GuardedPath",
     "HostNeeds",
     "HostServer",
     "NodeView",
@@ -63,7 +61,6 @@ __all__ = [
     "ResourceView",
     "StateChangeReason",
     "Trial",
-    "UnsafePathError",
     "Verdict",
     "advice",
     "command",

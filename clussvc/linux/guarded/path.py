@@ -8,9 +8,9 @@ import fnmatch
 import io
 import os
 import stat
-from collections.abc import Callable, Iterator
-from pathlib import PosixPath
-from typing import IO, Any, Final, NoReturn, Self, TypeAlias
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import PosixPath, PurePosixPath
+from typing import IO, Any, Final, Self, TypeAlias
 
 from clussvc.linux.guarded import trees
 from clussvc.linux.guarded.permissions import describe_user
@@ -31,7 +31,8 @@ class GuardedPath(PosixPath):
 
     Beyond another user's symbolic link, they do only what that user could do. They open only regular files, so a FIFO
     cannot block them. A refusal is an ``UnsafePathError``, which is an OSError. Functions that take the path by name,
-    such as those of ``os`` and ``shutil`` and other programs, are not guarded.
+    such as those of ``os`` and ``shutil`` and other programs, are not guarded. Neither are ``hardlink_to``, and
+    ``walk``, ``info``, ``copy`` and ``move`` of newer versions of Python.
     """
 
     __slots__ = ()
@@ -119,19 +120,22 @@ class GuardedPath(PosixPath):
                 raise
             (nearest / missing[0]).require_controlled_by(user)
 
-    def exposure(self) -> str:
+    def exposure(self, *, contents: bool = True) -> str:
         """Return why a user other than root could redirect or change this path, or "" if none can.
 
         Only a path without exposure may be given to a program that runs as root. Its end need not exist.
+        Without ``contents``, it does not matter who can write to the file or directory itself.
         """
         try:
             with walking(self, follow=True) as walk:
-                return walk.exposure or walk.exposure_of_file()
+                return walk.exposure or (walk.exposure_of_file() if contents else "")
         except UnsafePathError as error:
             return str(error)
-        except FileNotFoundError:
+        except OSError as error:
+            if error.errno not in _ABSENT:
+                raise
             if self.is_symlink():
-                return f"{self} is a symbolic link to a missing directory"
+                return f"{self} is a symbolic link that leads nowhere"
             return self.absolute().parent.exposure()
 
     @contextlib.contextmanager
@@ -206,26 +210,34 @@ class GuardedPath(PosixPath):
             names = os.listdir(directory)
         return (self / name for name in names)
 
-    def glob(self, pattern: str) -> Iterator[Self]:  # type: ignore[override]
-        """Yield the paths that match a relative pattern, which cannot have ``**``."""
-        first, _, rest = pattern.partition("/")
-        assert first not in ("", "**"), pattern
-        try:
-            is_literal = not set(first) & set("*?[")
-            children = [self / first] if is_literal else list(self.iterdir())
-        except (FileNotFoundError, NotADirectoryError):
-            return
-        for child in children:
-            if not fnmatch.fnmatchcase(child.name, first):
-                continue
-            if rest:
-                yield from child.glob(rest)
-            elif not is_literal or child.exists(follow_symlinks=False):
-                yield child
+    def glob(self, pattern: str, **options: Any) -> Iterator[Self]:  # type: ignore[override]
+        """Yield the paths that match a relative pattern. With the options of newer Pythons, the search is unguarded."""
+        parts = PurePosixPath(pattern).parts
+        if options or not parts or parts[0] == "/":
+            return super().glob(pattern, **options)
+        matches = self._matching(parts)
+        return (path for path in matches if path.is_dir()) if os.fspath(pattern).endswith("/") else matches
 
-    def rglob(self, pattern: str) -> Iterator[Self]:  # type: ignore[override]
-        """Yield everything below this directory whose name matches. Links below it are not followed."""
-        return (path for path, _ in self.descendants() if fnmatch.fnmatchcase(path.name, pattern))
+    def _matching(self, parts: Sequence[str]) -> Iterator[Self]:
+        if not parts:
+            yield self
+        elif self.is_dir():
+            for child in self._children(parts[0]):
+                yield from child._matching(parts[1:])
+
+    def _children(self, pattern: str) -> list[Self]:
+        if pattern == "**":
+            return [self, *(path for path, status in self.descendants() if stat.S_ISDIR(status.st_mode))]
+        if not set(pattern) & set("*?["):
+            return [self / pattern] if (self / pattern).exists(follow_symlinks=False) else []
+        try:
+            return [child for child in self.iterdir() if fnmatch.fnmatchcase(child.name, pattern)]
+        except (FileNotFoundError, NotADirectoryError):
+            return []
+
+    def rglob(self, pattern: str, **options: Any) -> Iterator[Self]:  # type: ignore[override]
+        """Yield the matches in this directory and in all below it. Links to directories are not searched."""
+        return self.glob(f"**/{pattern}", **options)
 
     def descendants(self) -> Iterator[tuple[Self, os.stat_result]]:
         """Yield everything below this directory with its status, parents first. Links below it are not followed."""
@@ -234,12 +246,14 @@ class GuardedPath(PosixPath):
         with walking(self, follow=True) as walk:
             walk.require_access(os.R_OK)
             with trees.subdirectory(walk.existing().descriptor, ".") as directory:
-                for name, status in trees.descend(directory):
-                    yield self / name, status
+                for name, file in trees.descend(directory):
+                    yield self / name, file.status
 
     def mkdir(self, mode: int = 0o777, parents: bool = False, exist_ok: bool = False) -> None:
         """Create a directory."""
-        with walking(self, follow=False, parents_mode=0o777 if parents else None) as walk:
+        if parents and not self.parent.exists():
+            self.parent.mkdir(parents=True, exist_ok=True)
+        with walking(self, follow=False) as walk:
             if walk.entry.file is None and walk.create_directory(mode):
                 return
         if not (exist_ok and self.is_dir()):
@@ -248,15 +262,18 @@ class GuardedPath(PosixPath):
     def remove_tree(self, *, ignore_errors: bool = False) -> None:
         """Remove a file, a link or a whole directory, if it exists. No link below the path is followed."""
         tolerated = (OSError,) if ignore_errors else (FileNotFoundError, NotADirectoryError)
-        with contextlib.suppress(*tolerated), self._changing() as (directory, name):
+        with contextlib.suppress(*tolerated), self.in_parent() as (directory, name):
             trees.remove(directory, name, ignore_errors=ignore_errors)
 
     # --- names --------------------------------------------------------------------------------------------------------
 
     @contextlib.contextmanager
-    def _changing(self) -> Iterator[tuple[int, str]]:
-        """Provide the open directory and the name of an entry that will be created, replaced or removed."""
-        with walking(self, follow=False) as walk:
+    def in_parent(self, *, parents_mode: int | None = None) -> Iterator[tuple[int, str]]:
+        """Provide a descriptor of the parent and the name, to create, replace or remove this entry with ``dir_fd``.
+
+        With ``parents_mode``, missing parents are created with that mode, whatever the umask is.
+        """
+        with walking(self, follow=False, parents_mode=parents_mode) as walk:
             if walk.entry.name in (".", ".."):
                 raise walk.error(errno.EINVAL)
             walk.require_changeable()
@@ -265,18 +282,18 @@ class GuardedPath(PosixPath):
     def unlink(self, missing_ok: bool = False) -> None:
         """Remove a file or a link."""
         tolerated = (FileNotFoundError,) if missing_ok else ()
-        with contextlib.suppress(*tolerated), self._changing() as (directory, name):
+        with contextlib.suppress(*tolerated), self.in_parent() as (directory, name):
             os.unlink(name, dir_fd=directory)
 
     def rmdir(self) -> None:
         """Remove an empty directory."""
-        with self._changing() as (directory, name):
+        with self.in_parent() as (directory, name):
             os.rmdir(name, dir_fd=directory)
 
     def rename(self, target: _Name) -> Self:
         """Rename a file or directory, replacing the target atomically."""
         new = type(self)(target)
-        with self._changing() as (directory, name), new._changing() as (new_directory, new_name):
+        with self.in_parent() as (directory, name), new.in_parent() as (new_directory, new_name):
             try:
                 os.replace(name, new_name, src_dir_fd=directory, dst_dir_fd=new_directory)
             except OSError as error:
@@ -289,7 +306,7 @@ class GuardedPath(PosixPath):
 
     def symlink_to(self, target: _Name, target_is_directory: bool = False, *, user: str = "") -> None:  # type: ignore[override]
         """Create a symbolic link. If a ``user`` has chosen the target, the link must be that user's."""
-        with self._changing() as (directory, name):
+        with self.in_parent() as (directory, name):
             if user:
                 trees.create_link(directory, name, os.fspath(target), owner_ids(user, ""))
             else:
@@ -322,12 +339,6 @@ class GuardedPath(PosixPath):
                     f" If it is meant for {user}, change its owner with chown"
                 )
             os.chown(file.pinned, uid, gid)
-
-    def _unsupported(self, *_: object, **__: object) -> NoReturn:
-        raise NotImplementedError("GuardedPath does not offer this method of Path")
-
-    copy = copy_into = move = move_into = walk = lchmod = hardlink_to = link_to = _unsupported
-    info = property(_unsupported)
 
 
 def _reopen(walk: Walk, flags: int, *, private: bool) -> int:

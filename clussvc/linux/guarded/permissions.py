@@ -1,4 +1,4 @@
-"""What another user may do with an open file, judged by its mode and its POSIX access control list (ACL)."""
+"""A file that is held by a descriptor, and what another user may do with it, judged by its mode and its POSIX ACL."""
 
 from __future__ import annotations
 
@@ -41,6 +41,16 @@ class OpenFile:
         if self.status.st_mode & stat.S_IWOTH:
             return True
         return bool(self.status.st_mode & stat.S_IWGRP) and (self.status.st_gid != os.getegid() or bool(self._acl()))
+
+    def link_target(self) -> bytes:
+        """Return the target of a symbolic link."""
+        return os.readlink(b"", dir_fd=self.descriptor)
+
+    def read(self, bytes_max: int) -> bytes:
+        """Return the beginning of a regular file."""
+        assert stat.S_ISREG(self.status.st_mode)
+        with open(os.open(self.pinned, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC), "rb") as file:
+            return file.read(bytes_max)
 
     def permits(self, uid: int, access: int) -> bool:
         """Return whether a user has the ``access``, a combination of ``os.R_OK``, ``os.W_OK`` and ``os.X_OK``."""

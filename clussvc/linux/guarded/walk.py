@@ -50,8 +50,8 @@ class Detour:
                 f"{path} was chosen by {user}, who may not {verb} it. Give it to that user, or choose another path"
             )
         return UnsafePathError(
-            f"{self.link} is a symbolic link of {user}, who may not {verb} what it leads to. Remove the link, or if"
-            " you made it, give its target to that user"
+            f"{self.link} is a symbolic link of {user}, who may not {verb} what it leads to. Remove the link. If"
+            " you made it, give its target to that user, or the link to root"
         )
 
 
@@ -96,7 +96,7 @@ class Walk:
                 self._end_detours_in(self._holder)
             self._step(name, follow=follow or not is_last)
             if self.entry.file is None and not is_last and parents_mode is not None:
-                self.create_directory(parents_mode)
+                self._create_parent(parents_mode)
 
     def existing(self) -> OpenFile:
         """Return the file that was reached. Raises FileNotFoundError."""
@@ -120,6 +120,14 @@ class Walk:
         self.entry = Entry(directory=parent, name=".", file=parent, path=os.path.dirname(self.entry.path))
         self._step(name, follow=True)
         return created
+
+    def _create_parent(self, mode: int) -> None:
+        if not self.create_directory(mode):
+            return
+        directory = self.existing()
+        if directory.is_directory and directory.status.st_uid == os.geteuid() and not os.listdir(directory.pinned):
+            self.require_owned()
+            os.chmod(directory.pinned, stat.S_IMODE(directory.status.st_mode) | mode)
 
     # --- what the users of the detours must be able to do -------------------------------------------------------------
 
@@ -186,7 +194,7 @@ class Walk:
             raise self.error(errno.ELOOP)
         if link.status.st_uid not in self._trusted:
             self._detours.append(Detour(uid=link.status.st_uid, link=self.entry.path))
-        target = os.readlink("", dir_fd=link.descriptor)
+        target = os.fsdecode(link.link_target())
         is_absolute = target.startswith("/")
         self.entry = Entry(directory=self._root, name=".", file=self._root, path="/") if is_absolute else parent
         for name in _names(target):

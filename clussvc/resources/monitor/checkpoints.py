@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.linux import archives
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import CheckpointSpec
@@ -77,7 +78,7 @@ class CheckpointManager:
                 raise ClusterError("checkpoint-not-restored", f"{each.path} was not restored: {error}") from error
 
     def _restore(self, slot: ResourceSlot, checkpoint: CheckpointSpec) -> None:
-        path, value = Path(checkpoint.path), self._decode(checkpoint)
+        path, value = GuardedPath(checkpoint.path), self._decode(checkpoint)
         if copy := self._displaced.keep(checkpoint.id, path, value):
             slot.handle.report_event(
                 f"{path} is replaced by its checkpoint, and had local contents that the cluster may never have saved."
@@ -155,7 +156,7 @@ class CheckpointManager:
 
     def _save_one(self, slot: ResourceSlot, checkpoint: CheckpointSpec) -> None:
         """Report the files if they have changed. Raises OSError, and ClusterError if they cannot be a checkpoint."""
-        resource, path = slot.spec.resource, Path(checkpoint.path)
+        resource, path = slot.spec.resource, GuardedPath(checkpoint.path)
         if self._specs.get(checkpoint.id) is not checkpoint:
             # The spec has changed: the cluster may have dropped the reported content, or ``secret`` may have changed.
             self._specs[checkpoint.id] = checkpoint

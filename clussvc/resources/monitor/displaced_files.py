@@ -5,18 +5,13 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import subprocess
-import tempfile
 import threading
-import time
 from pathlib import Path
-from typing import Final
 
 from clussvc.linux import archives
 from clussvc.linux.files import read_record, write_atomically
+from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.model.errors import ClusterError
-
-COPY_TIMEOUT_S: Final = 60.0
 
 
 class DisplacedFiles:
@@ -35,12 +30,12 @@ class DisplacedFiles:
             if known.get(checkpoint, "") != digest:
                 write_atomically(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
 
-    def keep(self, checkpoint: str, path: Path, incoming: bytes) -> Path | None:
+    def keep(self, checkpoint: str, path: GuardedPath, incoming: bytes) -> Path | None:
         """Back up the path before ``incoming`` replaces it, and return the backup; None if nothing would be lost.
 
         Raises OSError and ClusterError.
         """
-        if not os.path.lexists(path) or (path.is_dir() and not path.is_symlink() and not any(path.iterdir())):
+        if not path.exists(follow_symlinks=False) or (path.is_dir(follow_symlinks=False) and not any(path.iterdir())):
             return None
         state = _state_of(path)
         if state == incoming or hashlib.sha256(state).hexdigest() == read_record(self._file).get(checkpoint):
@@ -59,19 +54,14 @@ def _state_of(path: Path) -> bytes:
         return os.urandom(16)
 
 
-def _copy(path: Path) -> Path:
+def _copy(path: GuardedPath) -> Path:
     """Make the backup. Hard links suffice, because a restore replaces files and never writes into them."""
-    backup_dir = path.with_name(f".{path.name}{archives.KEPT}")
-    backup_dir.mkdir(mode=0o700, exist_ok=True)
-    found = backup_dir.lstat()
-    if backup_dir.is_symlink() or found.st_uid != os.geteuid():
-        raise ClusterError("cannot-keep", f"{backup_dir} was not created by the cluster; move it away")
-    copy = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=backup_dir), path.name)
-    link = ["--link"] if path.lstat().st_dev == found.st_dev and not os.path.ismount(path) else []
-    argv = ["cp", "--archive", *link, "--no-target-directory", "--", str(path), str(copy)]
     try:
-        subprocess.run(argv, capture_output=True, text=True, check=True, timeout=COPY_TIMEOUT_S)
-    except subprocess.SubprocessError as error:
-        reason = getattr(error, "stderr", "") or error
-        raise ClusterError("cannot-keep", f"its local files could not be copied to {copy}: {reason}") from error
-    return copy
+        with path.in_parent() as (parent, name), trees.backups_of(parent, name) as (backups, backup):
+            label = os.path.basename(backup)
+            os.mkdir(label, 0o700, dir_fd=backups)
+            with trees.subdirectory(backups, label) as target:
+                trees.copy(parent, name, target)
+    except OSError as error:
+        raise ClusterError("cannot-keep", f"its local files could not be kept: {error.strerror}") from error
+    return path.parent / backup / name

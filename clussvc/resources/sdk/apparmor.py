@@ -18,10 +18,11 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import read_or_empty
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 
 SECURITY_FS: Final = Path("/sys/kernel/security/apparmor")
-PROFILE_DIRECTORY: Final = Path("/etc/apparmor.d")
+PROFILE_DIRECTORY: Final = GuardedPath("/etc/apparmor.d")
 _FILE_CLASS: Final = b"\x02"
 _QUERIED_BITS: Final = {"w": 0x2, "m": 0x10000}
 """The kernel's bits for writing a file and for mapping it as code."""
@@ -49,20 +50,24 @@ OUTPUT_RULE: Final = Rule(pattern="/var/lib/clussvc/run/*/log/*.log", access="a"
 
 def below(directory: Path, pattern: str, example: str, access: str = "rwk") -> Rule:
     """Return a rule for the files in a directory that match ``pattern``. AppArmor sees paths with links resolved."""
-    resolved = Path(os.path.realpath(directory))
+    resolved = _resolved(directory)
     return Rule(pattern=f"{_escaped(resolved)}/{pattern}", access=access, example=resolved / example)
 
 
 def for_reading(file: Path) -> Rule:
     """Return a rule that allows reading one file."""
-    resolved = Path(os.path.realpath(file))
+    resolved = _resolved(file)
     return Rule(pattern=_escaped(resolved), access="r", example=resolved)
 
 
 def for_libraries(modules: Sequence[str]) -> list[Rule]:
     """Return the rules that allow loading those of the compiled modules that are installed."""
     specs = (importlib.util.find_spec(name) for name in modules)
-    return [replace(for_reading(Path(spec.origin)), access="mr") for spec in specs if spec and spec.origin]
+    return [replace(for_reading(GuardedPath(spec.origin)), access="mr") for spec in specs if spec and spec.origin]
+
+
+def _resolved(path: Path | str) -> Path:
+    return Path(os.path.realpath(path))  # unguarded: the name only goes into a rule or a query
 
 
 def _escaped(path: Path) -> str:
@@ -76,13 +81,13 @@ def in_runtime_directory(directory: Path, pattern: str, example: str) -> Rule:
 
 def for_config_checks() -> Rule:
     """Return a rule for the temporary directories in which ``check_config`` runs a server's checker."""
-    return below(Path(tempfile.gettempdir()), "clussvc-check-*/**", "clussvc-check-0/file")
+    return below(GuardedPath(tempfile.gettempdir()), "clussvc-check-*/**", "clussvc-check-0/file")
 
 
 def denial(program: str, rules: Sequence[Rule]) -> str:
     """Return the problem and its remedy if an enforcing profile of the program lacks some of these rules, or ""."""
     text = remedy(program, rules)
-    return f"AppArmor denies {Path(program).name} access to its files: {text}" if text else ""
+    return f"AppArmor denies {os.path.basename(program)} access to its files: {text}" if text else ""
 
 
 def remedy(program: str, rules: Sequence[Rule]) -> str:
@@ -90,7 +95,7 @@ def remedy(program: str, rules: Sequence[Rule]) -> str:
 
     If the kernel cannot be queried, nothing is reported.
     """
-    path = Path(os.path.realpath(shutil.which(program) or program))
+    path = _resolved(shutil.which(program) or program)
     try:
         loaded = (SECURITY_FS / "profiles").read_text(encoding="utf-8", errors="replace").splitlines()
         profile = next((name for name in (str(path), path.name) if f"{name} (enforce)" in loaded), "")
@@ -108,7 +113,7 @@ def remedy(program: str, rules: Sequence[Rule]) -> str:
 
 def _allows(profile: str, path: Path, access: str) -> bool:
     """Query the kernel as aa_query_file_path(2) does. Raises OSError."""
-    descriptor = os.open(SECURITY_FS / ".access", os.O_RDWR | os.O_CLOEXEC)
+    descriptor = os.open(SECURITY_FS / ".access", os.O_RDWR | os.O_CLOEXEC)  # unguarded: a file of the kernel
     try:
         os.write(descriptor, b"label\0" + os.fsencode(profile) + b"\0" + _FILE_CLASS + os.fsencode(path))
         reply = os.read(descriptor, 256).decode("ascii", errors="replace")

@@ -123,6 +123,7 @@ def _write(path: Path, content: object) -> None:
     text = json.dumps(content).encode()
     if len(text) > SIZE_MAX:
         raise ValueError(f"a resource may publish {SIZE_MAX} bytes, and these values have {len(text)}")
+    # unguarded: the run directory is root's
     with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
         file.write(b"%08x%b\n" % (zlib.crc32(text), text))
 

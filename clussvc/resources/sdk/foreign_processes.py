@@ -9,6 +9,7 @@ import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process.procfs import describe_process, entries, link_target, other_processes
 from clussvc.linux.process.tree import RESOURCE_MARKER
 from clussvc.resources.types.base import Resource
@@ -40,13 +41,14 @@ def running_command(resource: Resource, argv: Sequence[str], directory: str) -> 
             continue
         if start and not _is_interpreter(line[0], os.path.join(directory, shutil.which(argv[0]) or argv[0])):
             continue
+        # unguarded: the name is only compared
         in_directory = directory in ("", "/") or link_target(f"/proc/{pid}/cwd") == os.path.realpath(directory)
         if in_directory and is_foreign(pid):
             yield describe_process(pid)
 
 
 def _is_interpreter(program: str, script: str) -> bool:
-    with contextlib.suppress(OSError), open(script, "rb") as file:
+    with contextlib.suppress(OSError), GuardedPath(script).open("rb") as file:
         first = os.fsdecode(file.readline(256))
         return first.startswith("#!") and os.path.basename(program) in map(os.path.basename, first[2:].split())
     return False
@@ -54,7 +56,7 @@ def _is_interpreter(program: str, script: str) -> bool:
 
 def having_open(program: str, paths: Sequence[Path]) -> Iterator[str]:
     """Describe each foreign process whose name begins with ``program`` and that has one of these files open."""
-    wanted = {os.path.realpath(each) for each in paths}
+    wanted = {os.path.realpath(each) for each in paths}  # unguarded: the names are only compared
     for pid in other_processes():
         if (name := describe_process(pid)).startswith(program) and is_foreign(pid):
             for path in wanted.intersection(map(link_target, entries(f"/proc/{pid}/fd"))):

@@ -18,6 +18,7 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, Final, NamedTuple, Self, TypeVar
 
+from clussvc.linux.process.launch import Launch
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.finished_command import FinishedCommand
@@ -73,11 +74,15 @@ class Job:
         except KeyError:
             raise ClusterError("user-not-found", f"there is no user {user}. Create it") from None
         variables = {"PATH": os.environ.get("PATH", os.defpath), "HOME": account.pw_dir, "LC_ALL": "C"}
+        variables |= environment or {}
+        launch = Launch(argv=list(map(str, argv)), directory=os.fspath(directory), environment=variables)
         try:
+            launch = launch.for_another_user() if user else launch
+            # unguarded: another user enters the directory itself, unless only root controls the path
             process = subprocess.Popen(
-                argv,
-                cwd=directory,
-                env={**variables, **(environment or {})},
+                launch.argv,
+                cwd=launch.directory,
+                env=launch.environment,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,

@@ -89,7 +89,8 @@ def remove_runtime_directory(resource: Resource) -> None:
 
 
 def _runtime_path(resource: Resource) -> GuardedPath:
-    root = RUNTIME_ROOT if os.access(RUNTIME_ROOT.parent, os.W_OK) else resource.run_folder
+    is_writable = os.access(RUNTIME_ROOT.parent, os.W_OK)  # unguarded: /run is root's
+    root = RUNTIME_ROOT if is_writable else resource.run_folder
     return GuardedPath(root, hashlib.sha256(resource.id.encode()).hexdigest()[:16])
 
 

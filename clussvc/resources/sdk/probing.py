@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final, NoReturn, cast
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import ResourceSpec
@@ -113,7 +114,7 @@ def run_probes(probes: Sequence[ResourceProbe], node_name: str, limit_s: float =
     found: dict[ResourceId, Activity | None] = {each.resource: late for each in probes}
     waiting, deadline_s = deque(probes), time.monotonic() + limit_s
     with tempfile.TemporaryDirectory(prefix="clussvc-probe-", ignore_cleanup_errors=True) as directory:
-        run_directory = Path(directory, "run")
+        run_directory = GuardedPath(directory, "run")
         run_directory.mkdir()
 
         def work() -> None:

@@ -227,7 +227,7 @@ def _modification_times(paths: Iterable[str]) -> dict[str, int]:
     times = {}
     for path in paths:
         with contextlib.suppress(OSError):
-            times[path] = os.stat(path).st_mtime_ns
+            times[path] = os.stat(path).st_mtime_ns  # unguarded: these are installed modules
     return times
 
 

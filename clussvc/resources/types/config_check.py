@@ -13,6 +13,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Protocol
 
+from clussvc.linux.guarded import GuardedPath, trees
+from clussvc.linux.process.launch import Launch
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
@@ -53,7 +55,8 @@ class Trial:
 
     def __init__(self, check: ConfigCheck, folder: Path, limit_s: float = CHECK_TIMEOUT_S) -> None:
         self.name, self.changed, self.online = check.name, check.changed, check.online
-        self.folder, self.node = folder, check.node
+        self.folder = GuardedPath(folder)
+        self.node = check.node
         self._providers = check.providers
         self._deadline_s = time.monotonic() + limit_s
         self.remarks: list[str] = []
@@ -77,14 +80,14 @@ class Trial:
         others = [each for each in self._providers if each.stands_for.casefold() == wanted and each not in exact]
         return tuple(map(TrialProvider, exact + others))
 
-    def path_on_disk(self, path: str) -> Path | None:
+    def path_on_disk(self, path: str) -> GuardedPath | None:
         """Resolve a relative path against the nearest disk. Return None if it is relative and there is no disk yet."""
         if path.startswith("/"):
-            return Path(os.path.normpath(path))
+            return GuardedPath(os.path.normpath(path))
         point = next((each.properties.get("MountPoint") for each in self.providers(DISK_KIND)), None)
-        return Path(os.path.normpath(os.path.join(str(point), path))) if point else None
+        return GuardedPath(os.path.normpath(os.path.join(str(point), path))) if point else None
 
-    def write(self, name: str, text: str) -> Path:
+    def write(self, name: str, text: str) -> GuardedPath:
         """Write a file into the temporary directory, readable only by its owner."""
         path = self.folder / name
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -95,8 +98,8 @@ class Trial:
     def give_to(self, user: str) -> None:
         """Make a user the owner of the temporary directory and of everything in it so far."""
         account = _account(user)
-        for path in (self.folder, *self.folder.rglob("*")):
-            os.chown(path, account.pw_uid, account.pw_gid, follow_symlinks=False)
+        with self.folder.in_parent() as (parent, name):
+            trees.give_away(parent, name, (account.pw_uid, account.pw_gid))
 
     def run(
         self, words: Sequence[str], *, user: str = "", environment: Mapping[str, str] | None = None, folder: str = ""
@@ -107,13 +110,17 @@ class Trial:
 
         The result has ``status`` and ``output``. All commands together have 8 s.
         """
+        variables = {**os.environ, **(environment or {})}
+        launch = Launch(argv=list(map(str, words)), directory=str(folder or self.folder), environment=variables)
         # A checker that AppArmor confines needs a rule for its output too, so keep that with its other files.
-        with tempfile.TemporaryFile(dir=self.folder) as output:
+        with tempfile.TemporaryFile(dir=self.folder) as output:  # unguarded: its parent is root's
             try:
+                launch = launch.for_another_user() if user else launch
+                # unguarded: another user enters the directory itself, unless only root controls the path
                 process = subprocess.Popen(
-                    [str(each) for each in words],
-                    cwd=folder or self.folder,
-                    env={**os.environ, **(environment or {})},
+                    launch.argv,
+                    cwd=launch.directory,
+                    env=launch.environment,
                     stdin=subprocess.DEVNULL,
                     stdout=output,
                     stderr=output,
@@ -174,8 +181,12 @@ def run_check(of_type: CheckedType, check: ConfigCheck, limit_s: float = CHECK_T
         return ()
     try:
         with tempfile.TemporaryDirectory(prefix="clussvc-check-", ignore_cleanup_errors=True) as directory:
-            os.chmod(directory, 0o711)  # noqa: S103 -- a checker may run as the server's user; it cannot list the files
-            trial = Trial(check, Path(directory), limit_s)
+            # A checker may run as the server's user. That may come to own the inner directory, but cannot replace it.
+            folder = GuardedPath(directory, "files")
+            folder.mkdir()
+            folder.chmod(0o711)
+            folder.parent.chmod(0o711)
+            trial = Trial(check, folder, limit_s)
             found = of_type.check_config(check.values, trial) or trial.remarks
     except ClusterError as error:
         if error.code == CANNOT_CHECK:

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.net.freebind import bind_early
 from clussvc.linux.net.listeners import describe_listener
@@ -54,7 +55,7 @@ def missing(
     """
     return (
         *(_describe_program(name) for name in programs if not _has_program(name)),
-        *(f"there is no file {path} on this node" for path in files if is_examined(path) and not os.path.exists(path)),
+        *(f"there is no file {path} on this node" for path in files if _lacks_file(path)),
         *(f"there is no directory {path} on this node" for path in directories if _lacks_directory(path)),
         *_unknown("user", users, pwd.getpwnam),
         *_unknown("user group", groups, grp.getgrnam),
@@ -67,7 +68,7 @@ def may_come_with_a_disk(path: str) -> bool:
     return (
         path.startswith("/")
         and not path.startswith((*_SYSTEM_PREFIXES, *_VOLATILE_PREFIXES))
-        and not os.path.exists(path)
+        and not _has(path, GuardedPath.exists)
     )
 
 
@@ -108,7 +109,7 @@ def forbidden(user: str, group: str, paths: Iterable[str]) -> Iterator[str]:
         return
     groups = os.getgrouplist(account.pw_name, primary)
     for path in filter(is_examined, paths if account.pw_uid else ()):
-        real = Path(os.path.realpath(path))
+        real = Path(os.path.realpath(path))  # unguarded: this only predicts what the user will find
         for part in (*reversed(real.parents), real):
             if _denies_execution(part, account.pw_uid, groups):
                 yield f"the user {user} lacks the permission x for {part} on this node"
@@ -117,15 +118,30 @@ def forbidden(user: str, group: str, paths: Iterable[str]) -> Iterator[str]:
 
 def _denies_execution(path: Path, uid: int, groups: Sequence[int]) -> bool:
     try:
-        status, has_list = path.stat(), any("acl" in name for name in os.listxattr(path))
+        status = path.stat()
+        has_list = any("acl" in name for name in os.listxattr(path))  # unguarded: only for that prediction
     except OSError:
         return False
     bit = stat.S_IXUSR if status.st_uid == uid else stat.S_IXGRP if status.st_gid in groups else stat.S_IXOTH
     return not has_list and not status.st_mode & bit
 
 
+def _has(path: str, test: Callable[[GuardedPath], bool]) -> bool:
+    """Test a path. What root may not reach counts as present, because the start reports the real cause."""
+    try:
+        return test(GuardedPath(path))
+    except UnsafePathError:
+        return True
+    except (OSError, ValueError):
+        return False
+
+
+def _lacks_file(path: str) -> bool:
+    return is_examined(path) and not _has(path, GuardedPath.exists)
+
+
 def _lacks_directory(path: str) -> bool:
-    return is_examined(path) and not os.path.isdir(path)
+    return is_examined(path) and not _has(path, GuardedPath.is_dir)
 
 
 def _has_program(name: str) -> bool:
@@ -135,7 +151,7 @@ def _has_program(name: str) -> bool:
 
 
 def _describe_program(name: str) -> str:
-    if "/" in name and os.path.isfile(name):
+    if "/" in name and _has(name, GuardedPath.is_file):
         return f"the program {name} is not executable on this node"
     return f"there is no program {name} on this node"
 

@@ -10,6 +10,7 @@ from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.replicas.durability import CommitRule
@@ -30,17 +31,17 @@ class RebuildableType(ResourceType):
     @classmethod
     def set_data_aside(cls, values: Mapping[str, PropertyValue], label: str) -> None:
         """Keep the data of the stopped replica under this label, so that its start rebuilds it. May be repeated."""
-        kept_data.set_aside(Path(cls.data_directory(values)), label)
+        kept_data.set_aside(GuardedPath(cls.data_directory(values)), label)
 
     @classmethod
     def kept_data(cls, values: Mapping[str, PropertyValue]) -> Sequence[KeptData]:
         """Return the kept data on this node."""
-        return kept_data.list_kept(Path(cls.data_directory(values)))
+        return kept_data.list_kept(GuardedPath(cls.data_directory(values)))
 
     @classmethod
     def delete_kept_data(cls, values: Mapping[str, PropertyValue], label: str) -> None:
         """Delete kept data permanently."""
-        kept_data.delete_kept(Path(cls.data_directory(values)), label)
+        kept_data.delete_kept(GuardedPath(cls.data_directory(values)), label)
 
 
 class ReplicaType(RebuildableType):

@@ -20,7 +20,18 @@ from clussvc.resources.types.script.generic_script import ScriptResource
 from tests.docs.generate.markdown import code, section
 from tests.docs.generate.members import described, members, signature, statements
 
-_MODULES = ("types", "replication", "metrics", "jobs", "requests", "handler", "operations", "commands", "testing")
+_MODULES = (
+    "types",
+    "paths",
+    "replication",
+    "metrics",
+    "jobs",
+    "requests",
+    "handler",
+    "operations",
+    "commands",
+    "testing",
+)
 
 _ON_OTHER_PAGES = {
     "api": "../reference/api.md",
@@ -36,6 +47,8 @@ _PUBLIC_MEMBERS = {
     "Copies": "nodes term down",
     "Durability": "count strict asynchronous lag_bytes_max of",
     "Failed": "",
+    "GuardedPath": """give_to remove_tree descendants statvfs open_descriptor read_bytes touch symlink_to pinned
+        require_controlled_by exposure""",
     "Job": "values progress node resource mount_point run",
     "Leadership": "prepare_promotion",
     "OperationRow": "number kind description status ended result error",
@@ -53,6 +66,7 @@ _PUBLIC_MEMBERS = {
     "SyncSet": "nodes read_quorum",
     "SyncSetKeeper": """compares_replicas observe_replicas set_commit_rule primary_remarks apply_recorded_rule start
         stop""",
+    "UnsafePathError": "",
     "Verdict": "refusal doubt warning note effect needs_level",
     "kinds": "GROUP RESOURCE NODE TEXT PORT SECONDS TIME Number Choice NodePath",
     "units": "",

@@ -19,9 +19,11 @@ import signal
 import subprocess
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import IO, Any, TypeAlias
 
+from clussvc.linux.guarded import GuardedPath
+from clussvc.linux.process.launch import Launch
 from clussvc.linux.process.run_as import RunAs
 from clussvc.linux.syscalls import pidfd_open, private_host_name
 from clussvc.model.errors import ClusterError
@@ -102,12 +104,6 @@ class SpawnRequest:
     wrapper: Sequence[str] = ()
     """A command that prepares the process as root, and then executes its arguments."""
 
-    @property
-    def loader_variables(self) -> dict[str, str]:
-        """The variables that would make the wrappers load the user's libraries while they still run as root."""
-        names = [name for name in self.environment if name.startswith("LD_") or name == "GCONV_PATH"]
-        return {name: self.environment[name] for name in names} if self.run_as.user != "" else {}
-
 
 _Answer: TypeAlias = queue.SimpleQueue[ManagedProcess | ClusterError]
 
@@ -120,7 +116,7 @@ class Spawner:
         self._gate_lock = gate_lock
         self._tags = tags
         self._started = started
-        self._requests: queue.SimpleQueue[tuple[SpawnRequest, list[str], _Answer]] = queue.SimpleQueue()
+        self._requests: queue.SimpleQueue[tuple[SpawnRequest, Launch, _Answer]] = queue.SimpleQueue()
         setpriv = shutil.which("setpriv")
         self._setpriv = setpriv
         self._thread = threading.Thread(target=self._work, name="spawner", daemon=True)
@@ -138,11 +134,11 @@ class Spawner:
 
         A process that has started is passed to ``record``, even if the caller is aborted meanwhile.
         """
-        command = self._command(request)
+        launch = self._launch(request)
 
         def start() -> ManagedProcess:
             answer: _Answer = queue.SimpleQueue()
-            self._requests.put((request, command, answer))
+            self._requests.put((request, launch, answer))
             outcome = answer.get()
             if isinstance(outcome, ClusterError):
                 raise outcome
@@ -154,16 +150,16 @@ class Spawner:
 
     def _work(self) -> None:
         while True:
-            request, command, answer = self._requests.get()
+            request, launch, answer = self._requests.get()
             try:
-                answer.put(self._spawn(request, command))
+                answer.put(self._spawn(request, launch))
             except ClusterError as error:
                 answer.put(error)
             except BaseException as error:  # noqa: BLE001 -- the end of this thread would kill all its children
                 answer.put(ClusterError("start-failed", f"cannot start {request.argv[0]!r}: {describe_error(error)}"))
 
-    def _command(self, request: SpawnRequest) -> list[str]:
-        """Return the full command line. This runs in the caller's thread, since looking up a path or user may hang."""
+    def _launch(self, request: SpawnRequest) -> Launch:
+        """Return the full command. This runs in the caller's thread, since looking up a path or user may hang."""
         name = os.path.join(request.directory, request.argv[0]) if "/" in request.argv[0] else request.argv[0]
         program = shutil.which(name, path=request.environment.get("PATH"))
         if program is None and "/" in name and os.path.isfile(name):
@@ -172,14 +168,14 @@ class Spawner:
             raise ClusterError(
                 "program-not-found", f"there is no program {request.argv[0]!r} that this node could start"
             )
-        if not os.path.isdir(request.directory):
-            raise ClusterError("folder-not-found", f"there is no directory {request.directory!r} on this node")
-        assignments = [f"{variable}={value}" for variable, value in request.loader_variables.items()]
-        late = ["/usr/bin/env", *assignments] if assignments else []
-        return [*request.wrapper, *self._prefix(request.run_as), *late, os.path.abspath(program), *request.argv[1:]]
+        _require_directory(request.directory)
+        argv = [os.path.abspath(program), *request.argv[1:]]
+        launch = Launch(argv=argv, directory=request.directory, environment=request.environment)
+        if request.run_as.user != "":
+            launch = launch.for_another_user()
+        return replace(launch, argv=[*request.wrapper, *self._prefix(request.run_as), *launch.argv])
 
-    def _spawn(self, request: SpawnRequest, command: list[str]) -> ManagedProcess:
-        late = request.loader_variables
+    def _spawn(self, request: SpawnRequest, launch: Launch) -> ManagedProcess:
         with self._gate_lock, private_host_name(request.run_as.host_name):
             if not request.allowed():
                 raise ClusterError(
@@ -188,12 +184,12 @@ class Spawner:
                 )
             self._tags.tag_thread(request.resource)
             popen = subprocess.Popen(
-                command,
+                launch.argv,
                 stdin=subprocess.DEVNULL,
                 stdout=request.output,
                 stderr=subprocess.STDOUT,
-                cwd=request.directory,
-                env={name: value for name, value in request.environment.items() if name not in late},
+                cwd=launch.directory,
+                env=launch.environment,
                 start_new_session=True,
                 close_fds=True,
             )
@@ -211,3 +207,12 @@ class Spawner:
             return run_as.prlimit_command()
         # Apply the limits first, since only root may raise them.
         return (*run_as.prlimit_command(), self._setpriv, "--pdeathsig", "KILL", *identity, "--")
+
+
+def _require_directory(directory: str) -> None:
+    try:
+        exists = GuardedPath(directory).is_dir()
+    except OSError as error:
+        raise ClusterError("folder-not-found", f"{directory} cannot be entered: {error.strerror}") from error
+    if not exists:
+        raise ClusterError("folder-not-found", f"there is no directory {directory!r} on this node")

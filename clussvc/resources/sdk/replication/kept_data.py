@@ -7,15 +7,15 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import os
 import re
-import shutil
+import stat
 import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import sync_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 
 _MARK: Final = ".kept-"
@@ -40,17 +40,18 @@ def new_label(directory: Path, reason: str) -> str:
     return next(label for label in labels if not kept_path(directory, label).exists())
 
 
-def kept_path(directory: Path, label: str) -> Path:
+def kept_path(directory: Path, label: str) -> GuardedPath:
     """Return where the data of ``directory`` are kept under this label. Raises ClusterError(``bad-argument``)."""
     if not _LABEL.fullmatch(label):
         raise ClusterError("bad-argument", f"{label!r} is not a label. Use letters, digits, '.', '_' and '-'")
-    return directory.with_name(f"{directory.name}{_MARK}{label}")
+    return GuardedPath(directory).with_name(f"{directory.name}{_MARK}{label}")
 
 
 def set_aside(directory: Path, label: str) -> Path:
     """Rename a data directory that no server uses, and return its new path. Does nothing if it does not exist."""
+    directory = GuardedPath(directory)
     kept = kept_path(directory, label)
-    if directory.is_symlink() or os.path.ismount(directory):
+    if directory.is_symlink() or directory.is_mount():
         problem = f"{directory} is a mount point or a symbolic link, so its data cannot be set aside"
         raise ClusterError("not-supported", f"{problem}. Keep the data in a directory below it")
     if directory.exists():
@@ -63,27 +64,27 @@ def set_aside(directory: Path, label: str) -> Path:
 
 def list_kept(directory: Path) -> list[KeptData]:
     """Return the kept data of a directory, sorted by label."""
+    directory = GuardedPath(directory)
     prefix = f"{directory.name}{_MARK}"
     siblings = sorted(directory.parent.iterdir()) if directory.parent.is_dir() else []
     return [
         KeptData(label=path.name.removeprefix(prefix), path=str(path), size_bytes=disk_usage_bytes(path))
         for path in siblings
-        if path.name.startswith(prefix) and path.is_dir()
+        if path.name.startswith(prefix) and path.is_dir(follow_symlinks=False)
     ]
 
 
 def delete_kept(directory: Path, label: str) -> None:
     """Delete kept data permanently, if they exist."""
-    kept = kept_path(directory, label)
-    if kept.exists():
-        shutil.rmtree(kept)
+    kept_path(directory, label).remove_tree()
 
 
 def disk_usage_bytes(*roots: Path) -> int:
     """Return the disk space of the files below these directories."""
     total = 0
-    for directory, _, names in itertools.chain.from_iterable(map(os.walk, roots)):
-        for name in names:
-            with contextlib.suppress(FileNotFoundError):
-                total += Path(directory, name).lstat().st_blocks * 512
+    for root in roots:
+        with contextlib.suppress(OSError):
+            for _, status in GuardedPath(root).descendants():
+                if not stat.S_ISDIR(status.st_mode):
+                    total += status.st_blocks * 512
     return total

@@ -141,6 +141,7 @@ class GenericApplication(ResourceType):
         write_files(self.resource, values)
         settings.limit_resources(self.resource)
         program, *arguments = self._argv()
+        settings.warn_if_exposed(self.resource, program)
         self._process = self.resource.start_process(
             [_locate(values, program), *arguments],
             privileged_ports=values.get(settings.PRIVILEGED_PORTS) == 1,
@@ -232,7 +233,7 @@ def _locate(values: Values, program: str) -> str:
         return local
     if installed := shutil.which(program, path=search_path):
         return installed if search_path else program
-    return local if os.path.isfile(local) else program
+    return local if os.path.isfile(local) else program  # unguarded: the user executes it
 
 
 def _split(line: str) -> list[str]:

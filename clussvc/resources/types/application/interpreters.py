@@ -49,6 +49,7 @@ def script_of(argv: Sequence[str], directory: str, search_path: str | None = Non
         return ""
     path = os.path.join(directory, script)
     # The parent of a symbolic link is that of its target.
+    # unguarded: the name is only reported
     return os.path.realpath(path) if ".." in path.split("/") else os.path.normpath(path)
 
 

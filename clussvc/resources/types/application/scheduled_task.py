@@ -21,6 +21,7 @@ from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application.cron import CronSchedule
 from clussvc.resources.types.application.interpreters import script_of
+from clussvc.resources.types.application.settings import warn_if_exposed
 from clussvc.resources.types.base import Process, Resource, ResourceType, text_property
 from clussvc.resources.types.needs import missing
 from clussvc.resources.value_rules import check_absolute
@@ -141,6 +142,7 @@ class ScheduledTask(ResourceType):
             )
         if problems := self.ready({name: self._text(name) for name in ("CommandLine", "User")}):
             raise ClusterError("not-ready", "; ".join(problems))
+        warn_if_exposed(self.resource, shlex.split(self._text("CommandLine"))[0])
         schedule, now = CronSchedule(self._text("Schedule"), self._text("TimeZone")), datetime.now(UTC)
         last, outcome = _parse_last_run(self._text(LAST_RUN))
         if last is None:

@@ -8,6 +8,7 @@ import signal
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process import limits
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, files_in, parse_item
@@ -125,6 +126,20 @@ def cpu_percent(values: Values) -> int:
     if not 1 <= percent <= 100 * CPUS_MAX:
         raise ValueError(f"CpuLimit is {text!r}; give 0.01 to {CPUS_MAX} cores, as in 1.5 or 150%")
     return percent
+
+
+def warn_if_exposed(resource: Resource, program: str) -> None:
+    """Log a warning if a program runs as root, although another user can replace it or its working directory."""
+    values = values_of(resource)
+    if account_of(values)[0] not in ("", "root", "0"):
+        return
+    paths = [in_directory(values, "")]
+    if "/" in program:
+        paths.append(in_directory(values, program))
+    for path in paths:
+        if exposure := GuardedPath(path).exposure():
+            resource.log_warning(f"the program runs as root and uses {path}, but {exposure}. Set its property User")
+            return
 
 
 def limit_resources(resource: Resource) -> None:

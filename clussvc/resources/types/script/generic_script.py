@@ -24,6 +24,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final, cast
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
@@ -46,7 +47,7 @@ from clussvc.resources.types.base import Properties, Resource, text_property
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 from clussvc.resources.types.replica_type import ReplicaType
 from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
-from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script
+from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script, script_exposure
 from clussvc.resources.types.script.ready_scripts import script_needs
 from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
 from clussvc.resources.types.script.suspension import is_declared, obstacle_in
@@ -99,15 +100,15 @@ class ScriptResource:
         """Return the nearest address on which the resource depends, or the loopback address if there is none."""
         return paths.addresses(self._resource, or_local=True)[0]
 
-    def path_on_disk(self, path: str) -> Path:
+    def path_on_disk(self, path: str) -> GuardedPath:
         """Resolve a relative path against the mount point of the disk on which the resource depends."""
         return paths.on_disk(self._resource, path)
 
-    def folder_on_disk(self, path: str, user: str = "") -> Path:
+    def folder_on_disk(self, path: str, user: str = "") -> GuardedPath:
         """Resolve a directory like ``path_on_disk``, and create it for ``user`` if it is missing."""
         return paths.data_directory(self._resource, path, user=user)
 
-    def runtime_folder(self, user: str = "") -> Path:
+    def runtime_folder(self, user: str = "") -> GuardedPath:
         """Return a local directory for generated configuration, readable by ``user``. It is removed at the stop."""
         return paths.runtime_directory(self._resource, user=user)
 
@@ -323,6 +324,10 @@ class GenericScript(ReplicaType):
                 "bad-property",
                 "ScriptFilepath is not set: set it with cluster resource set NAME ScriptFilepath=/path/to/script.py",
             )
+        if exposure := script_exposure(self._path):
+            self.resource.log_warning(
+                f"the script {self._path} runs as root, but {exposure}. Move it to where only root can write"
+            )
         self._call_or_raise("online")
 
     def reload(self, changed: Sequence[str]) -> bool:
@@ -451,7 +456,7 @@ class GenericScript(ReplicaType):
         script = load_script(str(values.get("ScriptFilepath") or ""))
         if "data_directory" not in script.functions:
             raise ClusterError("not-supported", f"the script {script.path} does not define data_directory(values)")
-        return Path(str(script.functions["data_directory"](values)))
+        return GuardedPath(str(script.functions["data_directory"](values)))
 
     def looks_alive(self) -> bool:
         """Call the script's ``looks_alive``."""

@@ -8,10 +8,10 @@ import re
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 from types import CodeType
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.errors import CallAborted, describe_error
 from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS, has_parameters
@@ -26,7 +26,7 @@ BASIC_ENTRY_POINTS: Final = ("open", "online", "offline", "terminate", "looks_al
 
 _OPEN_MISCALLED: Final = ("TypeError: open() takes 1 positional", "TypeError: open() got an unexpected keyword")
 
-_BUNDLED: Final = Path(__file__).parents[4] / "resource_scripts"
+_BUNDLED: Final = GuardedPath(__file__).parents[4] / "resource_scripts"
 _IN_AN_INSTALLATION: Final = re.compile(
     r"(/usr/lib/clussvc/[^/]+|/opt/clussvc)/lib(64)?/python3[.\d]+/site-packages/resource_scripts/\w+\.py"
 )
@@ -90,7 +90,7 @@ def load_script(path: str) -> Script:
 def read_script(path: str) -> bytes:
     """Return the bytes of a script. Raises ClusterError: ``script-unreadable``, ``script-too-long``."""
     try:
-        with open(_current_path(path), "rb") as script:
+        with open(GuardedPath(_current_path(path)).open_descriptor(os.O_RDONLY, private=True), "rb") as script:
             text = script.read(SCRIPT_BYTES_MAX + 1)
     except OSError as error:
         raise ClusterError(
@@ -103,9 +103,15 @@ def read_script(path: str) -> bytes:
     return text
 
 
+def script_exposure(path: str) -> str:
+    """Return why another user could replace a script, or "". A bundled one is as safe as the product itself."""
+    script = GuardedPath(_current_path(path))
+    return "" if script.parent == _BUNDLED else script.exposure()
+
+
 def _current_path(path: str) -> str:
     """Return the path, or this release's script if the path names a bundled script of a missing installation."""
-    if not _IN_AN_INSTALLATION.fullmatch(path) or os.path.exists(path):
+    if not _IN_AN_INSTALLATION.fullmatch(path) or GuardedPath(path).exists():
         return path
     return str(_BUNDLED / os.path.basename(path))
 

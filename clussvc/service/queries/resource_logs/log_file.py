@@ -9,12 +9,12 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import stat
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.line_files import lines_backwards, lines_from
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
 
@@ -25,7 +25,7 @@ class LogFile:
     """The current file at a path. Rotated predecessors are not read."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self._path = GuardedPath(path)
 
     def backwards(self) -> Iterator[LogEntry]:
         """Yield the entries from the newest to the oldest. Raises OSError."""
@@ -49,13 +49,12 @@ class LogFile:
                 yield _entry(status.st_ino, end, at_ms, line)
 
     def _open(self) -> BinaryIO:
-        """Open the file, unless it is a link, through which the server's user could expose any file of the node."""
-        file = open(os.open(self._path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb")  # noqa: SIM115 -- returned
-        status = os.fstat(file.fileno())
-        if not stat.S_ISREG(status.st_mode) or status.st_nlink > 1:
-            file.close()
-            raise OSError(f"{self._path} is a link or not a regular file")
-        return file
+        """Open the file, unless it is a link: every role that reads logs would see its target."""
+        descriptor = self._path.open_descriptor(os.O_RDONLY | os.O_NOFOLLOW)
+        if os.fstat(descriptor).st_nlink > 1:
+            os.close(descriptor)
+            raise OSError(f"{self._path} is a hard link")
+        return open(descriptor, "rb")
 
 
 def _entry(inode: int, end: int, at_ms: int, line: bytes) -> LogEntry:

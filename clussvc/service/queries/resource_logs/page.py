@@ -18,6 +18,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final, Protocol
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.threads import in_thread
 from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.ids import ResourceId
@@ -126,7 +127,7 @@ def _find_logs(access: ClusterAccess, run: Path, wanted: set[ResourceId]) -> dic
     directory, config = store_directory(run), access.config()
     logs: dict[str, Log] = {}
     with contextlib.suppress(FileNotFoundError):
-        for stored in sorted({*map(resource_of, os.listdir(directory))}):
+        for stored in sorted({*map(resource_of, os.listdir(directory))}):  # unguarded: the store is root's
             if stored in wanted or stored.partition(INSTANCE_SIGN)[0] in wanted:
                 logs[stored] = StoredLog(directory, stored)
     for resource in (config.resources[key] for key in sorted(wanted) if key in config.resources):
@@ -141,4 +142,4 @@ def _external_log(access: ClusterAccess, resource: Resource) -> Log | None:
     external = access.call_hook(access.config(), HookCall(hook="external_log", resources=(resource,)))[0].log
     if external is None:
         return None
-    return UnitJournal(external.name) if external.kind == "unit" else LogFile(Path(external.name))
+    return UnitJournal(external.name) if external.kind == "unit" else LogFile(GuardedPath(external.name))

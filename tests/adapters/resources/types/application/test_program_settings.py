@@ -317,7 +317,7 @@ def test_foreign_files_are_kept_and_a_users_links_are_not_followed(driver, tmp_p
 
     detail = failure_of(driver, shell(tmp_path, "exec sleep 1000", ConfigFiles=tuple(files)))
 
-    assert "planted in its path is a symbolic link" in detail
+    assert "planted is a symbolic link of the user nobody" in detail
     assert ["mine", "mine"] == [path.read_text() for path in (victim / "file", *tmp_path.glob(".old.*/*"))]
     written = (tmp_path / "old", tmp_path / "link", victim / "other")
     assert {("new", nobody)} == {(path.read_text(), path.lstat().st_uid) for path in written}

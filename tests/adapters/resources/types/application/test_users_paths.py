@@ -1,0 +1,178 @@
+"""A program with an account of its own, whose user replaces its directories by links."""
+
+import base64
+import hashlib
+import os
+import shutil
+import tempfile
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from clussvc.linux import archives
+from clussvc.linux.process.launch import Launch
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import CheckpointSpec, ResourceLogged
+from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.states import ResourceState
+from clussvc.resources.sdk.jobs import Job
+from clussvc.resources.types.config_check import Trial
+from clussvc.service.queries.resource_logs.log_file import LogFile
+from tests.adapters.resources.conftest import spec, wait_until
+from tests.adapters.resources.types.application.test_program_settings import failure_of, file
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+
+USER = "daemon"
+READ_NOTE = "sh -c 'cat note >../../seen; exec sleep 1000'"
+
+
+@pytest.fixture
+def top():
+    """``app`` is the user's, with ``current`` leading to ``releases/1``. ``public`` and ``private`` are root's."""
+    path = Path(tempfile.mkdtemp(prefix="users-paths-"))
+    for name in ("app/releases/1", "public", "private/inner"):
+        (path / name).mkdir(parents=True)
+        (path / name / "note").write_text(name)
+    for name in ("app", "app/releases", "app/releases/1", "app/releases/1/note"):
+        shutil.chown(path / name, USER)
+    path.chmod(0o755)
+    (path / "private").chmod(0o700)
+    point_current_at(path, "releases/1")
+    yield path
+    shutil.rmtree(path)
+
+
+def point_current_at(top, target):
+    link = top / "app/current"
+    link.unlink(missing_ok=True)
+    link.symlink_to(target)
+    os.lchown(link, (top / "app").stat().st_uid, -1)
+
+
+def program(top, line="sleep 1000", **values):
+    directory = str(top / "app/current")
+    return spec("app", "Generic Application", CommandLine=line, User=USER, CurrentDirectory=directory, **values)
+
+
+def with_checkpoint(app, path):
+    content = base64.b64encode(archives.pack(path)).decode()
+    digest = hashlib.sha256(content.encode()).hexdigest()
+    checkpoint = CheckpointSpec(id="app:1", path=str(path), content=content, version=1, saved=digest)
+    return replace(app, checkpoints=(checkpoint,))
+
+
+def test_the_users_own_link_to_a_release_works(driver, top):
+    note = top / "app/current/note"
+    app = with_checkpoint(program(top, READ_NOTE, ConfigFiles=(file("conf/app.conf", "new"),)), note)
+    note.write_text("local")
+
+    assert driver.online(app).state is ResourceState.ONLINE
+
+    seen = top / "app/seen"
+    wait_until(lambda: seen.exists() and seen.read_text() == "app/releases/1", "the program has read the file")
+    assert (top / "app/releases/1/conf/app.conf").read_text() == "new"
+    assert [path.read_text() for path in top.glob("app/releases/1/.note.*/*/note")] == ["local"]
+
+
+def test_a_checkpoint_is_neither_written_nor_read_through_the_users_link(driver, top):
+    note = top / "app/current/note"
+    app = with_checkpoint(program(top), note)
+    point_current_at(top, top / "public")
+
+    detail = failure_of(driver, app)
+
+    assert f"{top}/app/current is a symbolic link of the user {USER}" in detail
+    assert {path.name: path.read_text() for path in (top / "public").iterdir()} == {"note": "public"}
+    assert "is a symbolic link" in archives.describe([str(note)])[str(note)]
+    with pytest.raises(OSError, match="is a symbolic link"):
+        archives.pack(note)
+
+
+def test_the_backups_of_a_checkpoint_cannot_be_redirected(driver, top):
+    note = top / "app/current/note"
+    app = with_checkpoint(program(top), note)
+    note.write_text("local")
+    (top / "app/current/.note.clussvc-kept").symlink_to(top / "public")
+
+    assert "was not created by the cluster" in failure_of(driver, app)
+    assert (os.listdir(top / "public"), note.read_text()) == (["note"], "local")
+
+
+def test_a_restored_link_keeps_its_owner(top):
+    archives.unpack(top / "copy", archives.pack(top / "app"))
+
+    assert (top / "copy/current").lstat().st_uid == (top / "app").stat().st_uid
+
+
+def test_root_does_not_enter_a_directory_for_the_program(driver, top):
+    point_current_at(top, top / "private/inner")
+
+    assert f"{top}/app/current is a symbolic link of the user {USER}" in failure_of(driver, program(top, READ_NOTE))
+
+
+def test_jobs_and_checkers_enter_a_directory_as_their_user(top):
+    point_current_at(top, top / "private/inner")
+    directory = str(top / "app/current")
+    trial = Trial(ConfigCheck(name="app", type="Any", values={}), top / "public")
+
+    results = [
+        Job(values={}, progress=print).run(["cat", "note"], user=USER, directory=directory),
+        trial.run(["cat", "note"], user=USER, folder=directory),
+    ]
+
+    assert [(result.status, "Permission denied" in result.output) for result in results] == [(125, True)] * 2
+
+
+def test_a_job_still_reports_a_missing_program(top):
+    with pytest.raises(ClusterError, match="no-such-program does not exist"):
+        Job(values={}, progress=print).run(["no-such-program"], user=USER, directory=top / "app/current")
+
+
+def test_a_checkers_directory_is_given_away_without_following_links(top):
+    os.link(top / "private/inner/note", top / "public/hard")
+    (top / "public/soft").symlink_to(top / "private")
+
+    Trial(ConfigCheck(name="app", type="Any", values={}), top / "public").give_to(USER)
+
+    owners = [(top / name).owner() for name in ("public", "public/note", "public/hard", "private")]
+    assert owners == [USER, USER, "root", "root"]
+
+
+def test_a_log_is_not_read_through_the_users_link(top):
+    point_current_at(top, top / "private/inner")
+
+    with pytest.raises(OSError, match="is a symbolic link"):
+        list(LogFile(top / "app/current/note").backwards())
+
+
+def test_a_program_with_an_equals_sign_gets_its_loader_variables(driver, top):
+    script = top / "app/build=42/run"
+    script.parent.mkdir()
+    report = 'echo "$1|$LD_LIBRARY_PATH|$(env | grep -c LATER)"'
+    script.write_text(f"#!/bin/sh\n{report} >{top}/app/seen\nexec sleep 1000\n")
+    script.chmod(0o755)
+    value = "/srv/a b:${HOME}:'c'\\_"
+
+    driver.online(program(top, f"{script} /bin/echo", Environment=(f"LD_LIBRARY_PATH={value}",)))
+
+    seen = top / "app/seen"
+    wait_until(lambda: seen.exists() and seen.read_text(), "the program has run")
+    assert seen.read_text() == f"/bin/echo|{value}|0\n"
+
+
+def test_loader_variables_reach_neither_root_nor_a_command_line():
+    launch = Launch(argv=["true"], directory="/", environment={"LD_PRELOAD": "secret"}).for_another_user()
+
+    assert "LD_PRELOAD" not in launch.environment
+    assert "secret" not in " ".join(launch.argv)
+
+
+def test_a_program_of_root_in_a_users_directory_causes_a_warning(driver, top):
+    app = spec("app", "Generic Application", CommandLine="sleep 1000", CurrentDirectory=str(top / "app"))
+
+    driver.online(app)
+
+    (logged,) = driver.received(ResourceLogged)
+    assert f"{top}/app belongs to another user. Set its property User" in logged.text
