@@ -10,6 +10,9 @@ With ``--archive``, every contender archives WAL with the same pgBackRest config
 gaps at the end. The contenders then default to ``lan,patroni-tuned``. Each median outage of clussvc is also printed as
 a fraction of Patroni's.
 
+A contender such as ``auto@45f84a33`` runs that release. Name each contender twice, in mirrored order, to even out a
+drift of the machine's speed.
+
 ``--cost --rounds 60`` runs pgbench at full speed and pauses the resource monitors, which manage the synchronous set,
 every other second. During the pauses, only PostgreSQL's own synchronous replication to the same two replicas runs.
 
@@ -43,6 +46,7 @@ from clussvc.model.settings import AUTO
 from cluster_cli.lab.lab import Lab, signal_all
 from tests.lab.commit_client import PROGRAMS, PgbenchLoad, as_postgres
 from tests.lab.replicated_database import FAULTS, MOUNT_POINT, Database
+from tests.releases.released import released
 
 PEERS = {"patroni": {}, "patroni-tuned": TUNED}
 PATRONI_LOOP_S = 10
@@ -54,6 +58,7 @@ RATE_HZ = 200
 @contextmanager
 def running(contender: str, *, small_disks: bool = False, archive: Archive | None = None) -> Iterator[Database]:
     """Yield a running database, managed by Patroni or by clussvc with this timing profile."""
+    contender, _, commit = contender.partition("@")
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
         Lab(directory=Path(name)) as lab,
@@ -61,6 +66,8 @@ def running(contender: str, *, small_disks: bool = False, archive: Archive | Non
         if contender in PEERS:
             database = ArchivingPatroni(lab, PEERS[contender], archive) if archive else Patroni(lab, PEERS[contender])
         else:
+            for node in lab.nodes:
+                node.release = released(commit) if commit else None
             database = Database(lab, small_disks=small_disks)
             database.cluster.form(contender)
         if contender not in (*PEERS, AUTO):
@@ -85,7 +92,7 @@ def outages(
         load = PgbenchLoad(database.lab, database.address, rate_hz=RATE_HZ)
         try:
             for fault in faults * rounds:
-                if contender == AUTO:
+                if contender.partition("@")[0] == AUTO:
                     await_quiet_lease(database.cluster)
                 found = {"contender": f"{contender}: {fault}", "fault": fault}
                 if contender in PEERS:
@@ -106,14 +113,18 @@ def outages(
 
 
 def ratios(found: list[dict[str, Any]]) -> Iterator[str]:
-    """Yield a line that compares the median outages, for each fault and each pair of clussvc and Patroni."""
+    """Yield a line that compares the median outages, for each fault and each pair of clussvc and a rival.
+
+    The rivals are Patroni and earlier releases.
+    """
     medians = {
         tuple(name.split(": ")): statistics.median(one["outage_s"] for one in found if one["contender"] == name)
         for name in dict.fromkeys(one["contender"] for one in found)
     }
+    rivals = dict.fromkeys(name for name, _ in medians if name in PEERS or "@" in name)
     for (contender, fault), ours_s in medians.items():
-        for peer in PEERS:
-            if contender not in PEERS and (theirs_s := medians.get((peer, fault))):
+        for peer in rivals:
+            if contender not in rivals and (theirs_s := medians.get((peer, fault))):
                 yield f"{fault}: {contender} takes 1/{theirs_s / ours_s:.2f} of the time of {peer}"
 
 
