@@ -113,7 +113,7 @@ def online(resource: Any) -> None:
                 ["mariadb-install-db", *settings, "--skip-test-db"], user=resource.User, limit_ms=150_000
             )
             if made.status:
-                raise RuntimeError(f"no database could be created in {folder}: {made.output[:500]}")
+                raise RuntimeError(f"no database could be created in {folder}: {made.output}")
         resource.Initialize = 0
     if not (folder / "mysql").is_dir():
         raise RuntimeError(f"there is no database in {folder}: correct Folder, or create one with Initialize=1")

@@ -92,7 +92,7 @@ def _sync_once(resource: Any) -> None:
                 done = resource.run([*rsync, *words, f"{target}/"], environment=ssh, limit_ms=86_400_000)
                 if done.status not in (0, 24):  # 24: a file has vanished meanwhile.
                     if node not in behind:
-                        resource.log_warning(f"{node} falls behind: {done.output[:500]}")
+                        resource.log_warning(f"{node} falls behind: {done.output}")
                     behind.add(node)
                     break
             else:

@@ -27,7 +27,7 @@ LAYERS = {
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
         "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
         "nlb.host.control_socket", "resources.monitor", "resources.sdk", "resources.types", "servers",
-        "plugin", "packages",
+        "plugin", "packages", "masking",
     ),
     SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing"),
 }  # fmt: skip
@@ -46,7 +46,7 @@ PARTS_OF_A_TYPE = {
 """The parts of a package in ``clussvc.resources.types`` that follow the rules of another component. So its operations
 are pure, and nothing in the service imports its commands."""
 
-SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native", "packages"}
+SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native", "packages", "masking"}
 """Every adapter may import these."""
 
 MAY_IMPORT = {

@@ -13,8 +13,8 @@ from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
-from clussvc.model.security.redaction import Redactor, texts_of_secret
-from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, embedded_secrets, is_secret_parameter
+from clussvc.model.security.redaction import Redactor, texts_of_property
+from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, is_secret_parameter
 from clussvc.model.settings import FILE_LIST_BYTES_MAX
 from clussvc.ports import ClusterAccess
 
@@ -24,7 +24,7 @@ from clussvc.resources.hooks.calls import Answer, HookCall
 from clussvc.resources.known_types import type_of
 
 MESSAGE_LENGTH_MAX: Final = 16_000
-"""Limit on the length of a message, which is cut before it is redacted.
+"""Limit on the length of a message, which is cut before most of it is redacted.
 
 A refusal may quote megabytes of arguments, and searching all of it would hold the GIL and delay the core.
 """
@@ -39,7 +39,9 @@ def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value
     own = redactor_of_call(known, arguments if by_value else ())
 
     def clean(text: str) -> str:
-        text = text if len(text) <= MESSAGE_LENGTH_MAX else f"{text[:MESSAGE_LENGTH_MAX]}..."
+        if len(text) > MESSAGE_LENGTH_MAX:
+            cutter = Redactor(own.values | known.values) if by_value else own
+            text = f"{cutter.excerpt(text, 0, MESSAGE_LENGTH_MAX)}..."
         return own.redact(known.by_value(text) if by_value else text)
 
     if "report" in answer:
@@ -80,10 +82,8 @@ def redactor_of_call(known: Redactor, arguments: object) -> Redactor:
         text
         for name, value in given
         if name not in (SECRET_PROPERTIES, "SecretsLeftOut")
-        for text in (
-            texts_of_secret(value)
-            if name.casefold() in names or is_secret_parameter(name, value)
-            else embedded_secrets(value)
+        for text in texts_of_property(
+            name, value, is_secret=name.casefold() in names or is_secret_parameter(name, value)
         )
     }
     return Redactor(values, names)

@@ -22,17 +22,18 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, BinaryIO, Final, Literal
 
 import structlog
 from structlog.typing import EventDict, WrappedLogger
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
-from clussvc.model.security.redaction import STRUCTURAL_FIELDS, USER_TEXT, Redactor
+from clussvc.model.security.redaction import STRUCTURAL_FIELDS, USER_TEXT
 
 FILE_BYTES_MAX: Final = 8 * 1024 * 1024
 """Size limit of one log file. There are at most two."""
@@ -200,7 +201,7 @@ class ServiceLog:
         structlog.reset_defaults()
         _configured.clear()
         _loggers.clear()
-        _redactors[:] = [Redactor]
+        masking.redact_with(None)
         self._writer.close()
 
 
@@ -263,13 +264,8 @@ def adjust(level: str | None, max_bytes: int) -> None:
             file.max_bytes = max_bytes or first_bytes
 
 
-def redact_with(redactor: Callable[[], Redactor]) -> None:
-    """Remove the secrets that this redactor knows from every line from now on."""
-    _redactors[:] = [redactor]
-
-
 def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDict:
-    redactor = _redactors[0]()
+    redactor = masking.redactor()
     clean = redactor.by_pattern if line.get(USER_TEXT) else redactor.redact
     return {
         name: value if name in STRUCTURAL_FIELDS or isinstance(value, int | float | None) else clean(str(value))
@@ -277,7 +273,6 @@ def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDic
     }
 
 
-_redactors: list[Callable[[], Redactor]] = [Redactor]
 _configured: list[tuple[str, CappedFile | None, int]] = []
 _loggers: list[Any] = []
 """The logger for cluster events, once configured. ``get_logger`` would assemble a new one for every line."""

@@ -12,13 +12,16 @@ import re
 import shutil
 import signal
 import subprocess
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
 from typing import Final
 
+from clussvc import masking
 from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.process.programs import communicate
 from clussvc.model.errors import ClusterError
+from clussvc.model.security.redaction import Redactor, texts_of_property
+from clussvc.model.security.secrets import is_secret_parameter
 
 OUTPUT_BYTES_MAX: Final = 256 * 1024
 """Output kept per stream. The largest agents' metadata is about 12 KB."""
@@ -42,6 +45,8 @@ class AgentRun:
     errors: str
     truncated: bool = False
     """Whether the output exceeded the limit."""
+    secrets: tuple[str, ...] = field(default=(), repr=False)
+    """The secrets among the parameters. The cluster does not know those of a device that is only being tested."""
 
     @property
     def detail(self) -> str:
@@ -52,10 +57,11 @@ class AgentRun:
     @property
     def error_text(self) -> str:
         """The agent's error lines, or else its last line of output; empty if it printed nothing."""
-        lines = [_TIMESTAMP.sub("", _printable(line)) for line in (self.errors.strip() or self.output).splitlines()]
+        printed = Redactor(self.secrets).by_value(self.errors.strip() or self.output)
+        lines = [_TIMESTAMP.sub("", _printable(line)) for line in printed.splitlines()]
         lines = [line for line in lines if line and _ERROR_PREFIX.sub("", line) not in _BOILERPLATE]
         errors = [_ERROR_PREFIX.sub("", line) for line in lines if _ERROR_PREFIX.match(line)]
-        return "; ".join(dict.fromkeys(errors) or lines[-1:])[:DETAIL_LENGTH_MAX]
+        return masking.head("; ".join(dict.fromkeys(errors) or lines[-1:]), DETAIL_LENGTH_MAX)
 
 
 def _printable(line: str) -> str:
@@ -117,4 +123,10 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
         output=output.decode("utf-8", "replace"),
         errors=errors.decode("utf-8", "replace"),
         truncated=OUTPUT_BYTES_MAX in (len(output), len(errors)),
+        secrets=tuple(_secrets_in(parameters)),
     )
+
+
+def _secrets_in(parameters: Mapping[str, str]) -> Iterator[str]:
+    for name, value in parameters.items():
+        yield from texts_of_property(name, value, is_secret=is_secret_parameter(name, value))

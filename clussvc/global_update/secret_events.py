@@ -11,11 +11,10 @@ from clussvc.global_update.secret_values import marked_names
 from clussvc.model.config import Config
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Record, ValueChange
-from clussvc.model.security.redaction import Redactor, texts_of_secret
+from clussvc.model.security.redaction import Redactor, texts_of_property
 from clussvc.model.security.secrets import (
     MASK,
     SECRET_PROPERTIES,
-    embedded_secrets,
     is_secret_parameter,
     looks_secret,
     masked_value,
@@ -99,4 +98,5 @@ def _former_texts(change: ValueChange, marked: set[Secret]) -> Iterator[str]:
     if change.name.startswith(PRIVATE):
         for value in (change.old, change.new):
             if value is not None:
-                yield from texts_of_secret(value) if _is_whole(change, value, marked) else embedded_secrets(value)
+                name = change.name.removeprefix(PRIVATE)
+                yield from texts_of_property(name, value, is_secret=_is_whole(change, value, marked))

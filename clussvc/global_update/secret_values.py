@@ -15,7 +15,7 @@ from typing import Any
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import RegisteredType
-from clussvc.model.security.redaction import texts_of_secret, values_in_items
+from clussvc.model.security.redaction import texts_of_property, texts_of_secret
 from clussvc.model.security.secrets import (
     MASK,
     embedded_secrets,
@@ -72,9 +72,7 @@ def texts_to_hide(config: Config, holder: Holder, among: Collection[str] | None 
     """
     whole, found = wholly_secret(config, holder, among), set[str]()
     for name in holder.private if among is None else among:
-        value = holder.private[name]
-        found.update(texts_of_secret(value) if name in whole else embedded_secrets(value))
-        found.update(values_in_items(name, value))
+        found.update(texts_of_property(name, holder.private[name], is_secret=name in whole))
     if isinstance(holder, Config):
         found.update(embedded_secrets(holder.quorum.device), _declared_in_quorum_path(config))
         found.update(texts_of_secret(holder.witness_credential) if holder.witness_credential else ())

@@ -12,7 +12,7 @@ passes, the monitor terminates all resources by itself and reports this once a s
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, unique
 
@@ -103,7 +103,7 @@ class ResourceSpec:
     base_name: str = ""
     """The resource name without the instance number. If empty, it equals ``name``."""
     providers: tuple[ProviderSpec, ...] = ()
-    """The direct and indirect dependencies, nearest first."""
+    """The direct and indirect dependencies, nearest first, and then the :func:`secret_names_entry`."""
     maintenance: bool = False
     """Maintenance mode: while the resource is online, failures are logged but not reported."""
     checkpoints: tuple[CheckpointSpec, ...] = ()
@@ -130,6 +130,19 @@ class ResourceSpec:
     """How long the resource may stay suspended after the lease expires. 0 terminates it instead."""
     level: int = 0
     """The functional level of the cluster."""
+
+    @property
+    def secret_names(self) -> tuple[str, ...]:
+        """The case-folded names of the private properties that are marked or declared secret."""
+        return tuple(name for entry in self.providers if not entry.type for name in entry.private)
+
+
+def secret_names_entry(names: Collection[str]) -> tuple[ProviderSpec, ...]:
+    """Return the entry of ``ResourceSpec.providers`` that carries ``secret_names``, if there are any.
+
+    A field of its own would change the frozen restart protocol 1. Providers are looked up by type, and this has none.
+    """
+    return (ProviderSpec(name="", type="", private=dict.fromkeys(sorted(names), "")),) if names else ()
 
 
 # --- Commands (service to monitor) ------------------------------------------------------------------------------------

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Final, Generic, TypeVar
 
+from clussvc import masking
 from clussvc.operations.cluster import Cancelled, Interrupted
 from clussvc.packages.discovery import broken
 from clussvc.packages.scope import jobs_of
@@ -103,7 +104,8 @@ def try_import(module: str, *arguments: str) -> str:
         return str(error)
     if trial.returncode == 0 and trial.stdout.endswith(module):
         return ""
-    return trial.stderr.strip().rpartition("\n")[2][:500] or f"the process exited with status {trial.returncode}"
+    reason = masking.head(masking.last_line(trial.stderr.strip()), 500)
+    return reason or f"the process exited with status {trial.returncode}"
 
 
 def _import_after_trial(manifest: Manifest, module: str) -> ModuleType:

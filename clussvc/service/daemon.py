@@ -68,8 +68,9 @@ from clussvc.core.events import (
     ProposalFailure,
 )
 from clussvc.core.node import NodeCore
-from clussvc.eventlog.log import record_to_log, redact_with
+from clussvc.eventlog.log import record_to_log
 from clussvc.global_update.updates import AddJoinToken, ReportNodeFault
+from clussvc.masking import redact_with
 from clussvc.membership.fence_levels import device_defect
 from clussvc.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
 from clussvc.membership.heartbeat_sender import SendHeartbeats

@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import masking
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.user_input.channel_settings import Settings
 from clussvc.model.user_input.text import read_text, sanitize
@@ -36,6 +37,7 @@ def deliver(
     settings: Settings | None = None,
 ) -> None:
     """Deliver the events to one hook. Any failure is raised. A service of release 0.2.0 passes no ``settings``."""
+    masking.protect_request([target, settings])
     text = "\n".join(sanitize(f"{format_time(each['at_ms'])} {each['message']}", keep="") for each in events)
     data = json.dumps({"cluster": cluster, "text": text, "events": events}).encode()
     if hook == "NotifyProgram":
@@ -76,5 +78,5 @@ if __name__ == "__main__":
     try:
         deliver(**json.load(sys.stdin))
     except Exception as error:  # noqa: BLE001 -- reported to the service
-        print(str(error)[:500] or type(error).__name__, file=sys.stderr)
+        print(masking.head(str(error), 500) or type(error).__name__, file=sys.stderr)
         sys.exit(PARTLY_DELIVERED if isinstance(error, PartlyDelivered) else 1)

@@ -17,6 +17,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final, TextIO
 
+from clussvc import masking
 from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.packages.discovery import broken, manifest_of
@@ -43,6 +44,7 @@ def main(word: str) -> None:
 
 
 def _run(word: str, request: Mapping[str, Any], path: Path) -> Any:
+    masking.protect_request(request)
     manifest = manifest_of(word)
     if manifest is None:
         raise ClusterError("plugin-missing", f"the plug-in {word!r} is not installed on this node. Install its package")

@@ -21,6 +21,7 @@ from typing import Any, Final, assert_never, cast
 
 import msgspec
 
+from clussvc import masking
 from clussvc.framing import FrameTooLongError, read_frame
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -179,7 +180,7 @@ class QuorumTypeServer:
         except OwnedElsewhere as error:
             return Failed(number, "reservation-conflict", _error_text(error, "another node owns it"))
         except ClusterError as error:
-            return Failed(number, error.code, error.message[:TEXT_MAX])
+            return Failed(number, error.code, masking.head(error.message, TEXT_MAX))
         except Exception as error:  # noqa: BLE001 (whatever a type raises is its failure)
             line = traceback.extract_tb(error.__traceback__)[-1]
             where = f"{os.path.basename(line.filename)} line {line.lineno}"
@@ -202,7 +203,7 @@ class QuorumTypeServer:
         def lost(because: str) -> None:
             """Record the loss of the quorum. Ignored if it refers to an earlier arbitration."""
             if run == self._run and not self._lost:
-                self._lost = str(because)[:TEXT_MAX] or "no reason was given"
+                self._lost = masking.head(str(because), TEXT_MAX) or "no reason was given"
                 self._send(Lost(self._lost))
 
         try:
@@ -225,11 +226,12 @@ class QuorumTypeServer:
             request.properties,
         )
         if self._type is None or not same:
+            masking.protect_request(request.properties)
             kind = self._find(request.type)
             info = kind.info
             properties = _properties(info, request.properties)
             resource = QuorumResource(
-                info.name, properties, lambda level, text: self._send(LogRequest(level, text[:TEXT_MAX]))
+                info.name, properties, lambda level, text: self._send(LogRequest(level, masking.head(text, TEXT_MAX)))
             )
             self._type, self._arbitration = cast(QuorumType, kind(cast(Resource, resource))), request
             self._type.open()
@@ -276,7 +278,7 @@ def _properties(info: ResourceTypeInfo, texts: Mapping[str, str]) -> dict[str, P
 
 
 def _error_text(error: Exception, otherwise: str) -> str:
-    return (str(error) or otherwise)[:TEXT_MAX]
+    return masking.head(str(error) or otherwise, TEXT_MAX)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

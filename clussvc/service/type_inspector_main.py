@@ -18,6 +18,7 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
 from clussvc.model.monitor_messages import PropertyValue
@@ -70,6 +71,7 @@ def _to_json(value: object) -> Any:
 
 def answer(question: dict[str, Any]) -> dict[str, Any]:
     """Answer one request from the service."""
+    masking.protect_request(question)
     if question["ask"] == "package type":
         return _package_type(question["type"])
     if question["ask"] == "hook":

@@ -10,6 +10,7 @@ import pytest
 from clussvc import api
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
+from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX
 from clussvc.resources.monitor.logs.store import Line, StoredLog, store_directory
 from clussvc.service.queries.resource_logs import page
 from clussvc.service.queries.resource_logs.log_file import LogFile
@@ -101,6 +102,22 @@ def test_output_is_harmless_and_without_secrets(nodes):
     lines = nodes.run("logs", "app").stdout.splitlines()
 
     assert ["NODE1 app: is *** <b>���", "NODE1 app: forged"] == [line[24:] for line in lines]
+
+
+def test_a_secret_that_was_stored_in_two_pieces_is_masked_in_both(nodes):
+    padding = "." * (LINE_BYTES_MAX - 9)
+    nodes.write("NODE1", 0, padding + "hunter2hu", "nter2 and", padding[:-2] + " --token Un", "known more")
+
+    texts = [text.lstrip(".") for text in nodes.texts("logs", "app")]
+
+    assert ["***", "*** and", " --token ***", "*** more"] == texts
+
+
+def test_a_long_line_of_an_external_log_is_masked_before_it_is_cut(nodes, tmp_path, monkeypatch):
+    (tmp_path / "own.log").write_text("." * (LINE_BYTES_MAX - 3) + "hunter2hunter2 and more\n")
+    monkeypatch.setattr(page, "_external_log", lambda *_: LogFile(tmp_path / "own.log"))
+
+    assert {"***"} == {text.lstrip(".") for text in nodes.texts("logs", "app")}
 
 
 def test_following_neither_loses_nor_repeats_lines_when_a_node_is_away(nodes, monkeypatch):

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 
 from clussvc.constraints.availability import stopping_dependents
 from clussvc.global_update.instances import primary_resource_of, replicas_of
+from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import (
     GroupReleased,
     ReportStartTime,
@@ -47,6 +48,7 @@ from clussvc.model.monitor_messages import (
     ResourceSpec,
     TakeOffline,
     TerminateResource,
+    secret_names_entry,
 )
 from clussvc.model.resources.replicas import MirrorView, Primary
 from clussvc.model.resources.traits import Capability
@@ -670,6 +672,7 @@ class OwnedGroups:
         copies, leader = replica_context(config, resource)
         parallel = config.groups[resource.group].instance_of
         limit_ms = suspension_limit_ms(config, config.groups[resource.group])
+        secret_names = marked_names(config, resource).intersection(map(str.casefold, private))
         return ResourceSpec(
             resource=resource.id,
             name=resource.name,
@@ -683,7 +686,7 @@ class OwnedGroups:
             looks_alive_interval_ms=looks_alive_ms,
             is_alive_interval_ms=is_alive_ms,
             pending_timeout_ms=resource.pending_timeout_ms,
-            providers=providers_of(config, resource, self._node, self._runs),
+            providers=providers_of(config, resource, self._node, self._runs) + secret_names_entry(secret_names),
             maintenance=resource.maintenance or bool(maintenance_reason(config, config.groups[resource.group])),
             checkpoints=checkpoint_specs(config, resource.id, self._node),
             instances=len(config.instances_of(parallel)) if parallel is not None else 0,

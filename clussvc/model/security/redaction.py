@@ -8,27 +8,26 @@ guess is right.
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import quote, unquote
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.api_tokens import TOKEN_PATTERN
-from clussvc.model.security.secrets import MASK, embedded_secrets, looks_secret, masked_text
+from clussvc.model.security.file_secrets import passwords_in, texts_of_file
+from clussvc.model.security.secrets import MASK, embedded_secrets, looks_secret, masked_text, spans_in
+from clussvc.model.security.value_search import LENGTH_MIN, WORD_BELOW, Range, ValueSearch, masked_part, merged
 from clussvc.model.user_input.config_files import SECRET_FILES
 from clussvc.model.user_input.programs import SECRET_ENVIRONMENT
 
 USER_TEXT: Final = "user_text"
 """The field that marks a log line which quotes a caller, and which is therefore not redacted by value."""
-LENGTH_MIN: Final = 4
-"""Shorter secrets are only found by pattern."""
-WORD_BELOW: Final = 8
-"""Shorter secrets are only found as whole words."""
-HEAD_LENGTH: Final = 16
-"""A secret that was cut off is found if this many of its first characters are left."""
+PATTERN_CONTEXT: Final = 1_000
+"""How far on each side of a cut secrets are searched by pattern."""
 CLEAN_TEXTS_MAX: Final = 1_024
 CLEAN_LENGTH_MAX: Final = 300
 """Limits of the cache of texts in which no pattern matched. Names and reasons recur in line after line, and an event is
@@ -57,9 +56,6 @@ refusals as they did because refusals are part of the replicated configuration. 
 matches contain.
 """
 _LOG_FIELD: Final = re.compile(r'(?<= )(\w+)=("(?:[^"\\]|\\.)*"|\S+)')
-_FILE_VALUE: Final = re.compile(r"""[=:>][ \t]*(?:"([^"\n]+)"|'([^'\n]+)'|([^\s"',;<{}\[\]]+))""")
-"""A value in JSON, YAML, TOML, INI or XML."""
-_PATH_OR_HOST: Final = re.compile(r"(?:/[a-z]+/|//).*|[a-z0-9.-]+\.[a-z]+(?::\d+)?")
 STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_id", "happened", "pid"})
 """Fields of a log line that programs read and that never hold a secret."""
 
@@ -70,8 +66,16 @@ class Redactor:
     def __init__(self, values: Iterable[str] = (), names: Iterable[str] = ()) -> None:
         self.values = frozenset(values)
         self.names = frozenset(each.casefold() for each in names)
-        self._variants: list[tuple[str, str]] | None = None
+        self._search: ValueSearch | None = None
         self._clean: set[str] = set()
+
+    @property
+    def search(self) -> ValueSearch:
+        """The index of the values in all their spellings."""
+        if self._search is None:
+            secrets = (value for value in self.values if len(value) >= LENGTH_MIN)
+            self._search = ValueSearch(variant for secret in secrets for variant in _variants_of(secret))
+        return self._search
 
     def by_pattern(self, text: str) -> str:
         """Mask the secrets that are recognisable by their position in the text."""
@@ -104,20 +108,34 @@ class Redactor:
         """Mask the known secrets, even where they are quoted, URL-encoded or truncated."""
         if not self.values:
             return text
-        if self._variants is None:
-            variants = {variant for each in self.values if len(each) >= LENGTH_MIN for variant in _variants_of(each)}
-            self._variants = [
-                (variant[:HEAD_LENGTH], variant) for variant in sorted(variants, key=lambda each: (-len(each), each))
-            ]
-        found = [variant for head, variant in self._variants if head in text]
-        for variant in found:
-            if len(variant) < WORD_BELOW:
-                text = re.sub(rf"(?<![^\W_]){re.escape(variant)}(?![^\W_])", MASK, text)
-            else:
-                text = text.replace(variant, MASK)
-        for variant in found:
-            text = _mask_truncated(text, variant) if len(variant) > HEAD_LENGTH else text
-        return text
+        return masked_part(text, self.search.ranges(text), 0, len(text))
+
+    def excerpt(self, text: str, start: int, end: int) -> str:
+        """Return ``text[start:end]``, masking only the secrets that could no longer be recognised after these cuts."""
+        secrets: list[Range] = []
+        for cut in (cut for cut in (start, end) if 0 < cut < len(text)):
+            offset = max(cut - self.search.length_max, 0)
+            nearby = self.search.ranges(text[offset : cut + self.search.length_max])
+            secrets += [(offset + first, offset + last) for first, last in nearby if first < cut - offset < last]
+            secrets += _by_pattern_near(text, cut)
+        return masked_part(text, merged(secrets), start, end)
+
+    def redact_pieces(self, pieces: Sequence[str], *, is_unfinished: bool = False) -> list[str]:
+        """Mask the secrets in consecutive pieces of one text, in each piece that has a part of one.
+
+        Pieces that end a line include their line break. ``is_unfinished`` means that the last piece is continued.
+        Patterns are applied only where a line is divided, so each piece still needs :meth:`by_pattern`.
+        """
+        text = "".join(pieces)
+        cuts = [0, *itertools.accumulate(map(len, pieces))]
+        secrets = self.search.ranges(text)
+        for cut in cuts[1:-1]:
+            if text[cut - 1 : cut] != "\n":
+                secrets += _by_pattern_near(text, cut)
+        if is_unfinished and len(text) - (start := self.search.unfinished_from(text)) >= LENGTH_MIN:
+            secrets.append((start, len(text)))
+        secrets = merged(secrets)
+        return [masked_part(text, secrets, start, end) for start, end in itertools.pairwise(cuts)]
 
     def log_line(self, line: str) -> str:
         """Redact a line of the service log, keeping it well-formed."""
@@ -152,51 +170,67 @@ def without_secrets(text: str, secrets: Iterable[str] = ()) -> str:
     return Redactor(secrets).redact(text)
 
 
-def texts_of_secret(value: PropertyValue) -> Iterator[str]:
-    """Yield the texts to search for when this whole value is secret. Programs may print only a part of it."""
+def _by_pattern_near(text: str, cut: int) -> list[Range]:
+    offset = max(cut - PATTERN_CONTEXT, 0)
+    nearby = text[offset : cut + PATTERN_CONTEXT]
+    found = [(span.start, span.end) for span in spans_in(nearby)]
+    found += [token.span() for token in TOKEN_PATTERN.finditer(nearby)]
+    # A mask that is longer than its secret would make the text too long, and so move the cut.
+    return [(offset + start, offset + end) for start, end in found if end - start >= len(MASK)]
+
+
+def texts_of_property(name: str, value: PropertyValue, *, is_secret: bool) -> Iterator[str]:
+    """Yield the texts to search for because of a property. ``is_secret`` means that its whole value is secret."""
+    items = value if isinstance(value, tuple) else (str(value),)
+    if name == SECRET_FILES:
+        for item in items:
+            yield from _texts_of_file_item(item)
+    elif name == SECRET_ENVIRONMENT:
+        yield from texts_of_secret(value)
+        yield from texts_of_secret(tuple(item.partition("=")[2] for item in items), is_assigned=True)
+    else:
+        yield from texts_of_secret(value) if is_secret else embedded_secrets(value)
+
+
+def texts_of_any_value(text: str) -> Iterator[str]:
+    """Yield the texts to search for if it is unknown of which property this is a value or an item."""
+    yield from texts_of_property(SECRET_ENVIRONMENT, text, is_secret=True)
+    if "\n" in text:
+        yield from _texts_of_file_item(text)
+
+
+def texts_of_secret(value: PropertyValue, *, is_assigned: bool = False) -> Iterator[str]:
+    """Yield the texts to search for when this whole value is secret. Programs may print only a part of it.
+
+    ``is_assigned`` means that the value has already been separated from its name.
+    """
     for text in value if isinstance(value, tuple) else (str(value),):
         yield text
-        parts = [*text.splitlines(), text.rpartition(":")[2], text.partition("=")[2]]
+        parts = [text.rpartition(":")[2], "" if is_assigned else text.partition("=")[2]]
         if "://" in text:
             parts = [text.rpartition("/")[2]]
+        parts += map(str.strip, text.splitlines())
         yield from (part for part in parts if len(part) >= WORD_BELOW)
+        if "\n" in text or text.startswith(("{", "<")):
+            yield from _passwords_of_document(text)
     yield from embedded_secrets(value)
 
 
-def values_in_items(name: str, value: PropertyValue) -> Iterator[str]:
-    """Yield the further texts to search for in a program's secret variables or files; nothing for another property."""
-    for item in value if isinstance(value, tuple) else ():
-        if name == SECRET_ENVIRONMENT:
-            yield item.partition("=")[2]
-        elif name == SECRET_FILES:
-            content = item.partition("\n")[2]
-            lines = (line.strip() for line in content.splitlines())
-            yield from (line for line in lines if len(line) >= WORD_BELOW)
-            values = ("".join(groups) for groups in _FILE_VALUE.findall(content))
-            yield from filter(_may_be_password, values)
+@lru_cache(maxsize=1_024)
+def _texts_of_file_item(item: str) -> frozenset[str]:
+    _, line_break, content = item.partition("\n")
+    return frozenset(texts_of_file(content if line_break else item))
 
 
-def _may_be_password(text: str) -> bool:
-    """Return whether a value is unlike the words, numbers, paths and host names that harmless output has too."""
-    is_mixed = any(map(str.isdigit, text)) and any(map(str.isalpha, text))
-    return len(text) >= WORD_BELOW and is_mixed and not _PATH_OR_HOST.fullmatch(text)
+@lru_cache(maxsize=1_024)
+def _passwords_of_document(text: str) -> frozenset[str]:
+    return frozenset(passwords_in(text))
 
 
 @lru_cache(maxsize=16_384)
 def _variants_of(secret: str) -> frozenset[str]:
+    """Return the ways in which a program may print a secret, and in which our own messages may reformat it."""
     variants = {secret, json.dumps(secret)[1:-1], json.dumps(secret, ensure_ascii=False)[1:-1], repr(secret)[1:-1]}
-    variants |= {quote(secret, safe="", errors="replace"), unquote(secret)}
+    variants |= {quote(secret, safe="", errors="replace"), unquote(secret), secret.replace("'", "'\\''")}
+    variants |= {" ".join(secret.split()), secret.replace("\r\n", "\n")}
     return frozenset(each for each in variants if len(each) >= LENGTH_MIN)
-
-
-def _mask_truncated(text: str, secret: str) -> str:
-    """Mask each beginning of the secret that ends where the text was cut off."""
-    at = text.find(secret[:HEAD_LENGTH])
-    while at >= 0:
-        end = at + HEAD_LENGTH
-        while end < len(text) and end - at < len(secret) and text[end] == secret[end - at]:
-            end += 1
-        if end == len(text) or "..." in text[end - 3 : end + 4]:
-            text = text[:at] + MASK + text[end:]
-        at = text.find(secret[:HEAD_LENGTH], at + 1)
-    return text

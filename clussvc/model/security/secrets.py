@@ -113,14 +113,24 @@ def looks_secret(name: str, value: PropertyValue = "") -> bool:
     """
     if not _may_name_secret(name):
         return False
-    words = _words(name)
+    words = name_words(name)
     return bool(_ANYWHERE.search(words)) or _ends_secret(words, value)
+
+
+def ends_like_secret(name: str) -> bool:
+    """Whether the last word of a name indicates a secret, as in ``db_password`` but not in ``password_policy``."""
+    return _ends_secret(name_words(name), "")
+
+
+def is_harmless_name(name: str) -> bool:
+    """Whether a name is that of a path, a user or a setting, as ``password_file`` is."""
+    return bool(_HARMLESS.search(name_words(name)))
 
 
 @lru_cache(maxsize=4_096)
 def _may_name_secret(name: str) -> bool:
     """Whether the name indicates a secret for some value."""
-    words = _words(name)
+    words = name_words(name)
     return not _HARMLESS.search(words) and (bool(_ANYWHERE.search(words)) or _ends_secret(words, ""))
 
 
@@ -131,7 +141,7 @@ def _ends_secret(words: str, value: PropertyValue) -> bool:
 
 
 @lru_cache(maxsize=4_096)
-def _words(name: str) -> str:
+def name_words(name: str) -> str:
     """The name in lower case, with an underscore before each word: ``ApiKey`` becomes ``_api_key``."""
     name = _OWN_SETTINGS.get(name.casefold(), name)
     return "_" + re.sub(r"(?<=[a-z0-9])(?=[A-Z])|[\W_]+", "_", name).strip("_").casefold()
@@ -174,7 +184,7 @@ def _spans(text: str, *, is_value: bool) -> Iterator[Span]:
     for before, value in () if not windows else _NAMED if is_value else _NAMED[1:]:
         reached = 0
         for name in (each for window in windows for each in before.finditer(text, *window)):
-            words = _words(name["name"])
+            words = name_words(name["name"])
             if name.end() < reached or not _ends_secret(words, "") or _HARMLESS.search(words):
                 continue
             if _WORKING_DIRECTORY.match(text, name.start("name")):

@@ -6,14 +6,14 @@ from typing import Final, Literal, NamedTuple
 
 RESOURCE_LOG_TOPIC: Final = "resource-log"
 LINE_BYTES_MAX: Final = 16 << 10
-"""A longer line is split."""
+"""A longer line of output is split, and one of an external log is cut."""
 
 LineKind = Literal["output", "info", "warning", "error", "cluster"]
 """``output`` was printed, ``cluster`` is a marker such as a change of state, and the others are from log calls."""
 
 
 class LogEntry(NamedTuple):
-    """A line that was read from a log on this node. Its text is neither sanitised nor redacted yet."""
+    """A line that was read from a log on this node. Its text is not sanitised, redacted or cut yet."""
 
     position: str
     """Where reading continues after this line. Only the log that the line is from can interpret it."""

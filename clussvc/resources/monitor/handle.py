@@ -21,6 +21,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, Protocol, TypeVar
 
+from clussvc import masking
 from clussvc.linux.process.limits import Limits
 from clussvc.linux.process.run_as import RunAs
 from clussvc.linux.process.tree import (
@@ -38,7 +39,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     KILLED_KEY,
-    NOTICE_LENGTH_MAX,
     RESTART_PENDING_KEY,
     RESTART_PENDING_PREFIX,
     LogLevel,
@@ -58,7 +58,7 @@ from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.resources.monitor.fd_watcher import with_failure_limit
 from clussvc.resources.monitor.isolation import arguments
 from clussvc.resources.monitor.isolation.rate_limit import RateLimit
-from clussvc.resources.monitor.notices import NoticeLimiter
+from clussvc.resources.monitor.notices import NoticeLimiter, notice_text
 from clussvc.resources.monitor.process.cgroups import MonitorCgroups, ResourceOrigin
 from clussvc.resources.monitor.process.output_files import OutputFiles
 from clussvc.resources.monitor.process.spawner import ManagedProcess, Spawner, SpawnRequest
@@ -260,7 +260,7 @@ class ResourceHandle:
         cause = process.describe_end() + (", out of memory (MemoryLimit)" if self._ran_out_of_memory(process) else "")
         if process.ended == 0 and "CommandLine" in self.properties:
             cause += ", but it must stay in the foreground and not daemonize"
-        return plain_text(with_output(cause, self._resource_log.last_output(LAST_OUTPUT_BYTES, printed), self))
+        return plain_text(with_output(cause, self._resource_log.last_output(LAST_OUTPUT_BYTES, printed)))
 
     def _ran_out_of_memory(self, process: ManagedProcess) -> bool:
         """Return whether the memory limit explains an exit. A shell or podman passes its child's kill on as 137."""
@@ -301,6 +301,7 @@ class ResourceHandle:
     def apply_live_settings(self, spec: ResourceSpec) -> None:
         """Apply the settings that take effect immediately, even while running. The next call uses the new timeout."""
         self.properties.receive(spec.private)
+        self._declare_secrets(spec)
         self.mirror = spec.mirror
         self.excluded_nodes = dict(spec.excluded_nodes)
         self.primary_address = spec.primary_address
@@ -535,7 +536,7 @@ class ResourceHandle:
             replace(
                 each,
                 fitness=max(-PROMOTION_SCORE_MAX, min(int(each.fitness), PROMOTION_SCORE_MAX)),
-                words=plain_text(each.words)[:STATUS_TEXT_MAX],
+                words=masking.head(plain_text(each.words), STATUS_TEXT_MAX),
             )
             for each in standings
         )
@@ -663,9 +664,7 @@ class ResourceHandle:
                     )
             finally:
                 self._end_command(process)
-            size = output.seek(0, os.SEEK_END)
-            output.seek(max(0, size - OUTPUT_BYTES_MAX))
-            return FinishedCommand(status=status, output=output.read().decode(errors="replace").strip())
+            return FinishedCommand(status=status, output=masking.read_tail(output, OUTPUT_BYTES_MAX).strip())
         finally:
             self._outputs.end(output)
 
@@ -687,7 +686,7 @@ class ResourceHandle:
         return max(limit_ms - elapsed_ms, min(limit_ms, STOP_STEP_MS_MIN))
 
     def report_kill(self, why: str) -> None:
-        text, call = " ".join(plain_text(why).split())[:NOTICE_LENGTH_MAX] or "it did not stop", self._pool.current()
+        text, call = notice_text(why) or "it did not stop", self._pool.current()
         self.log_warning(f"it is killed: {text}")
         # A start may have to stop a service that was already running.
         is_starting = call is not None and call.kind is CallKind.ONLINE
@@ -744,6 +743,13 @@ class ResourceHandle:
         self._undo_log.erase(self.id)
 
     # --- Helpers ------------------------------------------------------------------------------------------------------
+
+    def _declare_secrets(self, latest: ResourceSpec) -> None:
+        """Have the latest secrets masked, and those with which the resource was started."""
+        marked = {*self.spec.secret_names, *latest.secret_names}
+        names = (latest.name, latest.base_name, latest.group_name, latest.node_name)
+        properties = (masking.Properties(spec.private, marked, names) for spec in (self.spec, latest))
+        masking.know_properties(self.id, *properties)
 
     def _bag(self, spec: ResourceSpec) -> PropertyBag:
         return PropertyBag(spec.private, self._property_changed)

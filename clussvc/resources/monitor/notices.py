@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
+from clussvc import masking
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
@@ -49,7 +50,7 @@ class NoticeLimiter:
 
     def raise_warning(self, key: str, text: str) -> bool:
         """Report a warning unless it is known already. Returns whether it was reported."""
-        key, text, now_ms = _key(key), _line(text) or _key(key), self._clock()
+        key, text, now_ms = _key(key), notice_text(text) or _key(key), self._clock()
         with self._lock:
             known = self._raised.get(key)
             if known is None and len(self._raised) >= WARNINGS_MAX:
@@ -78,12 +79,13 @@ class NoticeLimiter:
         with self._lock:
             if len(self._events_ms) < EVENTS_PER_PERIOD or now_ms >= self._events_ms[0] + PERIOD_MS:
                 self._events_ms.append(now_ms)
-                self._report(EventReported(resource=self._resource, text=_line(text), error=error))
+                self._report(EventReported(resource=self._resource, text=notice_text(text), error=error))
 
 
 def _key(key: str) -> str:
-    return plain_text(key)[:KEY_LENGTH_MAX] or "warning"
+    return masking.head(plain_text(key), KEY_LENGTH_MAX) or "warning"
 
 
-def _line(text: str) -> str:
-    return " ".join(plain_text(text).split())[:NOTICE_LENGTH_MAX]
+def notice_text(text: str) -> str:
+    """Return a text as one line that fits into a notice."""
+    return masking.head(" ".join(plain_text(text).split()), NOTICE_LENGTH_MAX)

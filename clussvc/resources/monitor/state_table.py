@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Final
 
+from clussvc import masking
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ProgramCrashed
 from clussvc.model.ids import ResourceId
@@ -210,6 +211,7 @@ class StateTable:
         if slot.want_close and self.slots.get(slot.spec.resource) is slot:
             self.schedule.forget(slot.spec.resource)
             self._marks.forget(slot.spec.resource)
+            masking.know_properties(slot.spec.resource)
             del self.slots[slot.spec.resource]
 
     _finished: Final = {

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final, NoReturn, cast
 
+from clussvc import masking
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
@@ -146,6 +147,6 @@ def _run_one(probe: ResourceProbe, resource: ProbedResource) -> Activity | None:
         if not result or isinstance(result, Activity):
             return result or None
         replaceable = of_type.service_runs is not ResourceType.service_runs
-        return Activity(text=plain_text(result)[:TEXT_MAX], replaceable=replaceable)
+        return Activity(text=masking.head(plain_text(result), TEXT_MAX), replaceable=replaceable)
     except BaseException as error:  # noqa: BLE001 -- whatever a type raises is the result of its probe
-        return Activity(text=describe_error(error)[:TEXT_MAX], evidence=Evidence.UNKNOWN)
+        return Activity(text=masking.head(describe_error(error), TEXT_MAX), evidence=Evidence.UNKNOWN)

@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.monitor_messages import PropertyValue
@@ -165,7 +166,7 @@ class PropertyBag(PropertyView):
 
 def plain_text(text: object) -> str:
     """Convert any object to a string of bounded length that can be encoded and cannot control a terminal."""
-    return readable(str(text)[:TEXT_MAX].encode("utf-8", "backslashreplace").decode())
+    return readable(masking.head(str(text), TEXT_MAX).encode("utf-8", "backslashreplace").decode())
 
 
 def _exact(text: str) -> str:

@@ -6,6 +6,7 @@ from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
+from clussvc import masking
 from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -109,7 +110,8 @@ class ServerType(ResourceType):
         """Run a command and return its output. Raises ClusterError(``command-failed``) with the output if it fails."""
         done = self.resource.run(argv, environment={"LC_ALL": "C"})
         if done.status:
-            raise ClusterError("command-failed", f"{argv[0]}: {done.output[-500:] or f'exit status {done.status}'}")
+            output = masking.tail(done.output, 500)
+            raise ClusterError("command-failed", f"{argv[0]}: {output or f'exit status {done.status}'}")
         return done.output
 
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
@@ -104,7 +105,7 @@ def as_problems(answer: object) -> tuple[str, ...]:
     if answer is False:
         return ("the check returned False without a reason",)
     items = [answer] if isinstance(answer, str) or not isinstance(answer, Iterable) else list(answer)
-    return tuple(plain_text(each)[:PROBLEM_LENGTH_MAX] for each in items[:PROBLEMS_MAX] if each)
+    return tuple(masking.head(plain_text(each), PROBLEM_LENGTH_MAX) for each in items[:PROBLEMS_MAX] if each)
 
 
 def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int, blame: str = "") -> tuple[str, ...]:
@@ -116,7 +117,7 @@ def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int,
         except ClusterError as error:
             answers.append((describe_error(error),))
         except BaseException as error:  # noqa: BLE001 -- whatever it raises is its answer
-            answers.append(((blame + describe_error(error))[:PROBLEM_LENGTH_MAX],))
+            answers.append((masking.head(blame + describe_error(error), PROBLEM_LENGTH_MAX),))
 
     thread = threading.Thread(target=work, name=name, daemon=True)
     thread.start()

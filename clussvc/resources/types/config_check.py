@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Protocol
 
+from clussvc import masking
 from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.linux.process.launch import Launch
 from clussvc.model.aliases import resolve_alias
@@ -137,8 +138,7 @@ class Trial:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
                 process.wait()
-            output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES_MAX))
-            return FinishedCommand(status=status, output=output.read().decode(errors="replace").strip())
+            return FinishedCommand(status=status, output=masking.read_tail(output, OUTPUT_BYTES_MAX).strip())
 
 
 def _account(user: str) -> pwd.struct_passwd:
@@ -196,4 +196,5 @@ def run_check(of_type: CheckedType, check: ConfigCheck, limit_s: float = CHECK_T
         # A defect in a checker must not keep an administrator from changing the configuration.
         raise ClusterError(CANNOT_CHECK, f"the checker failed: {type(error).__name__}: {error}") from error
     problems = [found] if isinstance(found, str) else list(found or ())
-    return tuple(" ".join(str(each).split())[:PROBLEM_LENGTH_MAX] for each in problems[:PROBLEMS_MAX] if each)
+    lines = [" ".join(str(problem).split()) for problem in problems[:PROBLEMS_MAX] if problem]
+    return tuple(masking.head(line, PROBLEM_LENGTH_MAX) for line in lines)

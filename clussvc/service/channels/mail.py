@@ -12,6 +12,7 @@ from email.message import EmailMessage
 from email.utils import formataddr, formatdate, make_msgid
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.user_input.channel_settings import CA_FILE, MailRelay, Settings, mail_sender, relay_of, text_of
 from clussvc.model.user_input.notification import mail_recipients
 from clussvc.service.channels.tls import connection_problem, verifying_context
@@ -104,7 +105,7 @@ def _encoded(text: str) -> str:
 
 def _answer(code: int, reply: bytes | str) -> str:
     text = reply.decode(errors="replace") if isinstance(reply, bytes) else reply
-    return f"({code} {' '.join(text.split())[:200]})"
+    return f"({code} {masking.head(' '.join(text.split()), 200)})"
 
 
 def _refusals(refused: Mapping[str, tuple[int, bytes]]) -> str:

@@ -16,6 +16,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import masking
 from clussvc.linux.files import replace_file
 from clussvc.linux.process.procfs import boot_id
 from clussvc.linux.process.tree import started_at
@@ -156,7 +157,8 @@ def _launch(path: Path, unit: str) -> str:
     options = [f"--unit={unit}", "--description=Cluster patch job", *(f"--property={name}" for name in properties)]
     options += [f"--setenv={name}={os.environ[name]}" for name in ("PYTHONPATH",) if name in os.environ]
     started = host.query("systemd-run", "--quiet", "--collect", "--setenv=HOME=/root", *options, *argv, timeout_s=5)
-    return f"The job could not be started yet: {started.stderr.strip()[:200]}" if started.returncode else ""
+    reason = masking.head(started.stderr.strip(), 200)
+    return f"The job could not be started yet: {reason}" if started.returncode else ""
 
 
 def _remove_old_runs(directory: Path) -> None:
@@ -169,8 +171,8 @@ def _remove_old_runs(directory: Path) -> None:
 def _last_output(log: Path) -> str:
     try:
         with log.open("rb") as file:
-            file.seek(max(0, log.stat().st_size - OUTPUT_BYTES))
-            text = file.read(OUTPUT_BYTES).decode(errors="replace")
+            text = masking.read_tail(file, OUTPUT_BYTES)
     except OSError:
         return ""
-    return "\n".join([line for line in text.splitlines() if line.strip()][-OUTPUT_LINES:])
+    lines = masking.redactor().redact(text).splitlines()
+    return "\n".join([line for line in lines if line.strip()][-OUTPUT_LINES:])

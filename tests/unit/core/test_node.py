@@ -387,6 +387,19 @@ def test_an_online_resource_is_notified_of_changed_properties(bench: NodeHarness
     assert told.spec.maintenance
 
 
+def test_the_monitor_is_told_which_properties_are_marked_secret(bench: NodeHarness) -> None:
+    bench.member()
+    bench.commit(SetLevel(level=1))
+    bench.commit(SetLevel(level=2))
+    marks = {"SecretProperties": ("CurrentDirectory",)}
+    bench.commit(SetResourceProperties(resource=APP, private={"CurrentDirectory": "/srv"}, common=marks))
+
+    opened, _ = commands(bench.assign())
+
+    assert isinstance(opened, OpenResource)
+    assert ("currentdirectory",) == opened.spec.secret_names
+
+
 def test_a_lost_lease_terminates_all_resources_and_ends_the_incarnation(bench: NodeHarness) -> None:
     """The node terminates, confirms and requests admission again. A lease that returns restarts nothing."""
     bench.online()

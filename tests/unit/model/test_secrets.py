@@ -7,7 +7,7 @@ import json
 import pytest
 
 from clussvc.model.security.certificate_expiry import has_expired, issue_time_ms
-from clussvc.model.security.redaction import Redactor, texts_of_secret, values_in_items
+from clussvc.model.security.redaction import Redactor, texts_of_property, texts_of_secret
 from clussvc.model.security.secrets import looks_secret, masked_value, with_secrets_kept
 from clussvc.model.service_log.lines import LogLine
 
@@ -186,7 +186,7 @@ def test_certificates_are_dated_by_the_median_clock():
 def test_a_value_in_a_secret_file_is_masked_alone_but_ordinary_words_are_not(form):
     harmless = "production 20261231 db1.example.com:5432 /srv/app1/data"
     content = "\n".join([form.format("Zq9sekretNNN"), *(f"key = {word}" for word in harmless.split())])
-    redactor = Redactor(values_in_items("SecretConfigFiles", (f"/run/a\n{content}",)))
+    redactor = Redactor(texts_of_property("SecretConfigFiles", (f"/run/a\n{content}",), is_secret=True))
     assert f"got *** in {harmless}" == redactor.redact(f"got Zq9sekretNNN in {harmless}")
 
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final, TypeVar
 
+from clussvc import masking
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import Primary
@@ -203,7 +204,7 @@ class ReplicaReporter:
                 self._problem_since = leader, now_ms
             elif now_ms - self._problem_since[1] >= STALLED_MS:
                 text = "".join(filter(str.isprintable, " ".join(problem.split())))
-                self._report = replace(self._report, problem=text[:PROBLEM_LENGTH_MAX])
+                self._report = replace(self._report, problem=masking.head(text, PROBLEM_LENGTH_MAX))
         return CHECK_INTERVAL_MS if self._report == healthy and self._problem_since is None else RECHECK_INTERVAL_MS
 
     def _has(self, position: str) -> bool:

@@ -1,4 +1,4 @@
-"""The log of one resource in its monitor: orders its output and its messages, splits lines and limits their rate."""
+"""The log of one resource in its monitor: orders and masks output and messages, splits lines, limits their rate."""
 
 from __future__ import annotations
 
@@ -8,11 +8,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from clussvc import masking
 from clussvc.linux.syscalls import monotonic_ms, wall_ms
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LineKind
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input import units
 from clussvc.model.user_input.text import readable
+from clussvc.resources.monitor.logs.secret_filter import SecretFilter, masked_message
 from clussvc.resources.monitor.logs.spool import Chunk, Spool, Taken
 from clussvc.resources.monitor.logs.store import RECORD_OVERHEAD_BYTES, Line
 
@@ -49,6 +51,7 @@ class ResourceLog:
         self._messages: deque[_Message] = deque()
         self._queued_bytes = 0
         self._state = ResourceState.OFFLINE
+        self._filter = SecretFilter()
         self._incomplete = b""
         self._incomplete_since_ms = 0
         self._allowed_bytes, self._allowed_at_ms = BURST_BYTES, 0
@@ -67,12 +70,12 @@ class ResourceLog:
     def last_output(self, limit_bytes: int, after_bytes: int = 0) -> str:
         """Return the sanitised end of what the processes have printed since ``printed_bytes`` was ``after_bytes``."""
         output, total_bytes = self.spool.recent()
-        length = min(limit_bytes, total_bytes - after_bytes)
-        return readable(output[max(len(output) - length, 0) :].decode(errors="replace")).strip()
+        printed = output[max(len(output) - (total_bytes - after_bytes), 0) :]
+        return readable(masking.decoded_tail(printed, limit_bytes)).strip()
 
     def add(self, kind: LineKind, text: str) -> None:
         """Queue a message, or with the kind ``output`` a part of a line. This never writes to a disk."""
-        data = text[:QUEUE_BYTES_MAX].encode(errors="backslashreplace")
+        data = masking.head(text, QUEUE_BYTES_MAX).encode(errors="backslashreplace")
         limit_bytes = 2 * QUEUE_BYTES_MAX if kind == "cluster" else QUEUE_BYTES_MAX
         if self._queued_bytes > limit_bytes:
             self.dropped_bytes += len(data)
@@ -93,7 +96,7 @@ class ResourceLog:
     @property
     def is_waiting(self) -> bool:
         """Whether ``take_lines`` will have something to return even if nothing more is added."""
-        return bool(self._incomplete or self._messages)
+        return bool(self._incomplete or self._filter.is_holding or self._messages)
 
     def take_lines(self, limit_bytes: int, *, flush: bool = False) -> list[Line]:
         """Return the new lines, or the newest that fit the limits. ``flush`` includes an incomplete line."""
@@ -104,10 +107,11 @@ class ResourceLog:
         lines: list[Line] = []
         for at_ms, kind, data in self._take_in_order(limit_bytes):
             if kind == "output":
-                lines += self._complete_lines(at_ms, data, limit_bytes // RECORD_OVERHEAD_BYTES + 1)
+                lines += self._complete_lines(at_ms, self._filter.feed(data), limit_bytes // RECORD_OVERHEAD_BYTES + 1)
             else:
                 lines += self._flush(at_ms)
-                lines += [Line(at_ms, kind, piece) for line in data.splitlines() for piece in _pieces(line)]
+                message = masked_message(data)
+                lines += [Line(at_ms, kind, piece) for line in message.splitlines() for piece in _pieces(line)]
         if flush or now_ms - self._incomplete_since_ms >= INCOMPLETE_LINE_MS:
             lines += self._flush(wall_ms())
         return self._newest(lines, limit_bytes)
@@ -145,8 +149,9 @@ class ResourceLog:
         return [Line(at_ms, "output", piece) for line in (*lines, *full_pieces) for piece in _pieces(line)]
 
     def _flush(self, at_ms: int) -> list[Line]:
-        text, self._incomplete = self._incomplete, b""
-        return [Line(at_ms, "output", text)] if text else []
+        text, self._incomplete = self._incomplete + self._filter.flush(), b""
+        lines = text.removesuffix(b"\n").split(b"\n") if text else []
+        return [Line(at_ms, "output", piece) for line in lines for piece in _pieces(line)]
 
     def _newest(self, lines: list[Line], limit_bytes: int) -> list[Line]:
         """Return the markers and the newest lines within the limit, with a marker for what was dropped."""

@@ -17,6 +17,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import masking
 from clussvc.linux.files import short_path
 
 ANSWER_WITHIN_S: Final = 0.5
@@ -70,7 +71,7 @@ def _serve(listener: socket.socket, answer: Callable[[str], str | None]) -> None
                 connection.settimeout(TIMEOUT_S)
                 ticket = connection.recv(MESSAGE_BYTES_MAX).decode(errors="replace")
                 failure = answer(ticket)
-                connection.send(json.dumps(failure and failure[:600]).encode())
+                connection.send(json.dumps(failure and masking.head(failure, 600)).encode())
 
 
 def check_now(run: Path, resources: Sequence[str], ticket: str) -> dict[str, Any]:

@@ -73,7 +73,7 @@ class _ProgramCommand(Check):
         result = self.run(self.argv, self.timeout_ms)
         self.status = result.status
         failure = f"{self.argv[0]} exited with status {result.status}"
-        return with_output(failure, result.output, resource, length_max=160) if result.status else ""
+        return with_output(failure, result.output, length_max=160) if result.status else ""
 
 
 def parse_check(values: Values, name: str) -> Check | None:
@@ -147,7 +147,7 @@ class ProgramChecks:
             if not self._await(name, passed, deadline_s):
                 self.stop()
                 problem = f"its {name} did not pass within {limit_s:g} s ({self._last_failure(name)})"
-                raise ClusterError("not-ready", with_output(problem, self._resource.last_output(), self._resource))
+                raise ClusterError("not-ready", with_output(problem, self._resource.last_output()))
         self._attempts.accept_requests()
 
     def stop(self) -> None:
@@ -226,4 +226,4 @@ class ProgramChecks:
     def _report_liveness(self, failure: str) -> None:
         self._failure = failure
         if failure:
-            self._resource.failed(with_output(failure, self._resource.last_output(), self._resource))
+            self._resource.failed(with_output(failure, self._resource.last_output()))

@@ -202,7 +202,7 @@ class ScheduledTask(ResourceType):
             raise ClusterError("command-stuck", summary)
         if status:
             # The output stays in the service log, which fewer people may read than the event history.
-            self.resource.log_error(f"{summary}: {self.resource.last_output()[-500:]}")
+            self.resource.log_error(f"{summary}: {self.resource.last_output(500)}")
             self.resource.report_event(f"a run has failed: {summary}", error=True)
 
     def _wait_for_lease(self) -> None:

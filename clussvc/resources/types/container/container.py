@@ -23,6 +23,7 @@ from pathlib import Path
 from resource import getrlimit
 from typing import Any, ClassVar, Final
 
+from clussvc import masking
 from clussvc.linux.files import write_atomically
 from clussvc.linux.process.run_as import LIMITS
 from clussvc.linux.storage.mounts import mounts
@@ -340,9 +341,11 @@ class Container(ServerType):
         if health := shlex.split(self.text("HealthCommand")):
             done = self.resource.run([*PODMAN, "exec", self._id, *health], limit_ms=20_000)
             if done.status in EXIT_CONDITIONS:
-                return self.resource.report_health(EXIT_CONDITIONS[done.status], f"HealthCommand: {done.output[-400:]}")
+                answer = f"HealthCommand: {masking.tail(done.output, 400)}"
+                return self.resource.report_health(EXIT_CONDITIONS[done.status], answer)
             if done.status:
-                raise ClusterError("not-alive", f"HealthCommand exited with status {done.status}: {done.output[-500:]}")
+                output = masking.tail(done.output, 500)
+                raise ClusterError("not-alive", f"HealthCommand exited with status {done.status}: {output}")
         return bool(health) or self._inspect("{{.State.Status}}") == "running"
 
     def offline(self) -> None:

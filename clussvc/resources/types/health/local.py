@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.process.procfs import other_processes
 from clussvc.linux.syscalls import pidfd_open
@@ -50,7 +51,7 @@ class CommandCheck(Check):
             raise ClusterError("not-alive", f"{self._argv[0]} was killed by signal {-result.status}")
         if result.status == 0:
             return ""
-        last_line = result.output.rpartition("\n")[2][:OUTPUT_CHARS_MAX]
+        last_line = masking.head(masking.last_line(result.output), OUTPUT_CHARS_MAX)
         return f"{self._argv[0]} exited with status {result.status}" + (f": {last_line}" if last_line else "")
 
 

@@ -15,6 +15,8 @@ import contextlib
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
+
 _COMMANDS: Final = (
     "attrd_updater", "cibadmin", "crm_attribute", "crm_failcount", "crm_master", "crm_mon", "crm_node", "crm_resource",
     "crm_simulate", "crm_standby", "crm_ticket", "crmadmin", "pacemakerd", "stonith_admin",
@@ -160,4 +162,4 @@ def take_unanswered(directory: Path) -> str:
         note.unlink()
     except OSError:
         return ""
-    return text[:200]
+    return masking.head(text, 200)

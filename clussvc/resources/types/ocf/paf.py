@@ -16,6 +16,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.clone_state import DataPosition
 from clussvc.resources.types.base import Resource
@@ -72,7 +73,7 @@ def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *
     for command in (["touch", str(data / "standby.signal")], start):
         result = resource.run(command, limit_ms=limit_ms, user=environment.get("OCF_RESKEY_system_user", "postgres"))
         if result.status:
-            raise ClusterError("agent-failed", f"crash recovery of {data} failed: {result.output[-500:]}")
+            raise ClusterError("agent-failed", f"crash recovery of {data} failed: {masking.tail(result.output, 500)}")
 
 
 def position(resource: Resource, environment: Mapping[str, str], promotion: int) -> DataPosition | None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
@@ -140,9 +141,10 @@ def describe_exit(status: int, output: str) -> str:
     reasons = [line.partition(_REASON)[2].strip() for line in output.splitlines() if _REASON in line]
     lines = [line.strip() for line in output.splitlines() if line.strip()]
     reason = "; ".join(dict.fromkeys(filter(None, reasons))) or (lines[-1] if lines and status != NOT_RUNNING else "")
+    reason = masking.head(reason, 500)
     if status < 0:
-        return f"no status (killed by signal {-status})" + (f": {reason[:500]}" if reason else "")
-    return f"{status} ({_MEANINGS.get(status, 'not an OCF status')})" + (f": {reason[:500]}" if reason else "")
+        return f"no status (killed by signal {-status})" + (f": {reason}" if reason else "")
+    return f"{status} ({_MEANINGS.get(status, 'not an OCF status')})" + (f": {reason}" if reason else "")
 
 
 def _root() -> Path:

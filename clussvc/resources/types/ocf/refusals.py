@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.resources.conditions import Condition
 
 _MYSQL: Final = {
@@ -28,5 +29,5 @@ def refusal_in(agent: str, output: str) -> tuple[Condition, str] | None:
     """Return the condition and the server's answer, if a failed monitor of a known agent has printed one."""
     for condition, pattern in _PATTERNS.get(agent, {}).items():
         if answer := re.search(pattern, output):
-            return condition, f"{answer[0].strip()[:300]}. {_REMEDIES[condition]}"
+            return condition, f"{masking.head(answer[0].strip(), 300)}. {_REMEDIES[condition]}"
     return None

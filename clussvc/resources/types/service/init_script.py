@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Finished
 from clussvc.resources.types.service.systemctl import TEXT_MAX, Run
@@ -79,4 +80,4 @@ def check_installed(path: Path) -> None:
 
 
 def _describe_exit(result: Finished) -> str:
-    return f"ended with status {result.status}: {result.output[-TEXT_MAX:] or '-'}"
+    return f"ended with status {result.status}: {masking.tail(result.output, TEXT_MAX) or '-'}"

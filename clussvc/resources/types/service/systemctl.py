@@ -23,6 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import CANNOT_ASK, Finished
 from clussvc.resources.types.service.unit_processes import members
@@ -229,7 +230,7 @@ class Systemctl:
                 lines = list(dict.fromkeys(result.output.splitlines()))
                 while len(lines) > 1 and len(" / ".join(lines)) > TEXT_MAX:
                     del lines[0]
-                return " / ".join(lines)[:TEXT_MAX]
+                return masking.head(" / ".join(lines), TEXT_MAX)
         return ""
 
     def call(self, *argv: str, limit_ms: int) -> tuple[int | None, str]:
@@ -240,7 +241,7 @@ class Systemctl:
             if error.code != "command-stuck":
                 raise
             return None, error.message
-        return result.status, result.output if argv[0] == "show" else result.output[-TEXT_MAX:]
+        return result.status, result.output if argv[0] == "show" else masking.tail(result.output, TEXT_MAX)
 
 
 def _blocks(output: str) -> Iterator[dict[str, str]]:

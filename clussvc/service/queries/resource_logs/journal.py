@@ -7,7 +7,8 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any, Final
 
-from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
+from clussvc import masking
+from clussvc.model.service_log.resource_logs import LogEntry
 
 TIMEOUT_S: Final = 10
 ENTRY_BYTES_MAX: Final = 1 << 20
@@ -44,7 +45,7 @@ class UnitJournal:
                     try:
                         entry = _entry(json.loads(line))
                     except (ValueError, KeyError, TypeError):
-                        complaint = line[:200].decode(errors="replace").strip()
+                        complaint = masking.head(line.decode(errors="replace"), 200).strip()
                     else:
                         yield entry
             except GeneratorExit:
@@ -58,4 +59,4 @@ def _entry(fields: dict[str, Any]) -> LogEntry:
     message = fields.get("MESSAGE") or ""
     if isinstance(message, list):  # The message has control characters or is not UTF-8.
         message = bytes(message).decode(errors="replace")
-    return LogEntry(fields["__CURSOR"], int(fields["__REALTIME_TIMESTAMP"]) // 1000, "output", message[:LINE_BYTES_MAX])
+    return LogEntry(fields["__CURSOR"], int(fields["__REALTIME_TIMESTAMP"]) // 1000, "output", message)

@@ -16,7 +16,7 @@ from typing import BinaryIO, Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.line_files import lines_backwards, lines_from
-from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
+from clussvc.model.service_log.resource_logs import LogEntry
 
 _TIME: Final = re.compile(rb"(\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?) ?(UTC|GMT|Z|[+-]\d\d(?::?\d\d)?)?")
 
@@ -58,7 +58,7 @@ class LogFile:
 
 
 def _entry(inode: int, end: int, at_ms: int, line: bytes) -> LogEntry:
-    return LogEntry(f"{inode}:{end}:{at_ms}", at_ms, "output", line[:LINE_BYTES_MAX].decode(errors="replace"))
+    return LogEntry(f"{inode}:{end}:{at_ms}", at_ms, "output", line.decode(errors="replace"))
 
 
 def _time_of(line: bytes) -> int:

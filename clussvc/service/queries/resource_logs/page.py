@@ -14,7 +14,7 @@ import itertools
 import json
 import os
 import threading
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -22,7 +22,7 @@ from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.threads import in_thread
 from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.ids import ResourceId
-from clussvc.model.service_log.resource_logs import LogEntry
+from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
 from clussvc.model.user_input.text import readable
 from clussvc.ports import ClusterAccess
 from clussvc.resources.hooks.calls import HookCall
@@ -80,15 +80,33 @@ class _Page:
         streams = [
             self._keyed(key, log.after(positions.get(key, ""), self._since_ms)) for key, log in self._logs.items()
         ]
-        redactor, room = self._access.redactor(), PAGE_BYTES_MAX
-        entries: list[list[object]] = []
+        room, more = PAGE_BYTES_MAX, False
+        page: list[tuple[str, LogEntry]] = []
         for key, entry in heapq.merge(*streams, key=lambda keyed: keyed[1].at_ms):
             if room <= 0:
-                return {"positions": positions, "entries": entries, "more": True, "problem": self._problem}
-            text = redactor.redact(readable(entry.text.rstrip("\r\n")))
-            entries.append([key, *entry._replace(text=text)])
-            room -= len(json.dumps(text)) + len(entry.position) + ENTRY_OVERHEAD_BYTES * (1 + text.count("\n"))
-        return {"positions": positions, "entries": entries, "more": False, "problem": self._problem}
+                more = True
+                break
+            page.append((key, entry))
+            lines = 1 + entry.text.count("\n") + entry.text.count("\r")
+            room -= len(json.dumps(readable(entry.text))) + len(entry.position) + ENTRY_OVERHEAD_BYTES * lines
+        return {"positions": positions, "entries": self._shown(page), "more": more, "problem": self._problem}
+
+    def _shown(self, page: Sequence[tuple[str, LogEntry]]) -> list[list[object]]:
+        """Return the entries without secrets. Those of one log are masked together, since a secret may span several."""
+        redactor = self._access.redactor()
+        pieces: dict[str, list[str]] = {}
+        for key, entry in page:
+            is_split = len(entry.text.encode(errors="replace")) >= LINE_BYTES_MAX
+            pieces.setdefault(key, []).append(readable(entry.text.rstrip("\r\n")) + ("" if is_split else "\n"))
+        masked = {
+            key: iter(redactor.redact_pieces(texts, is_unfinished=not texts[-1].endswith("\n")))
+            for key, texts in pieces.items()
+        }
+        shown: list[list[object]] = []
+        for key, entry in page:
+            text = redactor.excerpt(next(masked[key]).removesuffix("\n"), 0, LINE_BYTES_MAX)
+            shown.append([key, *entry._replace(text=redactor.redact(text))])
+        return shown
 
     def _positions_before_last(self, count: int) -> dict[str, str]:
         """Return the positions after which the logs together have their last ``count`` entries."""

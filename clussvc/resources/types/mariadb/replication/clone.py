@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.plugin.types import ClusterError, Process, Resource
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.server.gtid import History
@@ -111,7 +112,7 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
         words = [layout.program("mariadb-backup"), "--no-defaults", "--prepare", f"--target-dir={layout.incoming}"]
         done = resource.run(words, user=layout.user, limit_ms=NO_LIMIT_MS)
         if done.status:
-            raise ClusterError("clone-failed", f"mariadb-backup --prepare failed: {done.output[-300:]}")
+            raise ClusterError("clone-failed", f"mariadb-backup --prepare failed: {masking.tail(done.output, 300)}")
         layout.write(layout.incoming / CLONED_HISTORY, history)
         resource.run(["sync", "--file-system", str(layout.incoming)], limit_ms=NO_LIMIT_MS)
     except BaseException:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.resources.types.mariadb.replication.progress import Progress
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.gtid import History
@@ -254,5 +255,6 @@ def _problem(status: Row) -> str:
     if any(status[f"Replicate_{name}"] for name in _FILTERS):
         return "it has replication filters; remove them, and rebuild it"
     if status["Last_IO_Errno"] and status["Slave_IO_Running"] != "Yes":
-        return f"it cannot receive from the primary: {status['Last_IO_Error'].rpartition('message: ')[2][:200]}"
+        cause = masking.head(status["Last_IO_Error"].rpartition("message: ")[2], 200)
+        return f"it cannot receive from the primary: {cause}"
     return ""

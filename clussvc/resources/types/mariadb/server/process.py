@@ -11,6 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_statements
@@ -46,7 +47,8 @@ def create_database(resource: Resource, layout: Layout) -> None:
     words += ["--skip-test-db", "--skip-name-resolve", f"--auth-root-socket-user={layout.user}"]
     done = resource.run(words, user=layout.user, limit_ms=150_000)
     if done.status:
-        raise ClusterError("no-data", f"no database could be created in {layout.folder}: {done.output[:600]}")
+        output = masking.head(done.output, 600)
+        raise ClusterError("no-data", f"no database could be created in {layout.folder}: {output}")
     layout.incoming.rename(layout.data)
     sync_path(layout.folder)
 

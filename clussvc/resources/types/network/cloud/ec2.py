@@ -9,6 +9,7 @@ from __future__ import annotations
 import functools
 from typing import Any, Final
 
+from clussvc import masking
 from clussvc.resources.cloud.provider import Fault, ProviderError
 from clussvc.resources.cloud.settings import CloudSettings
 
@@ -111,7 +112,8 @@ def api_error(action: str, code: str, message: str, status: int) -> ProviderErro
         return ProviderError(Fault.CONFLICT, f"the address changed during {action} ({code}); it is read again")
     if status >= 500:
         return ProviderError(Fault.UNAVAILABLE, f"AWS failed to serve {action} ({code or status}): check its status")
-    text = f"AWS refuses {action} ({code or status}: {message[:MESSAGE_LENGTH_MAX]}): check the address's properties"
+    message = masking.head(message, MESSAGE_LENGTH_MAX)
+    text = f"AWS refuses {action} ({code or status}: {message}): check the address's properties"
     return ProviderError(Fault.MISCONFIGURED, text)
 
 

@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
@@ -238,7 +239,7 @@ class ArchiveWorker(Worker):
                 " checked automatically"
             )
             return True
-        cause = next((line for line in done.output.splitlines() if "ERROR" in line), done.output[-200:])
+        cause = next((line for line in done.output.splitlines() if "ERROR" in line), masking.tail(done.output, 200))
         self._failure = self._failure or f"archive_command failed for {path.name} ({cause or done.status})"
         return False
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
 from clussvc.resources.sdk.server import listed
@@ -145,7 +146,7 @@ def failure_reason(output: str) -> str:
     """Extract the error from the output of pgBackRest, or else the last line."""
     found = re.search(r"ERROR: (?:\[\d+\]: )?(.*(?:\n +\S.*)*)", output)
     lines = found[1].splitlines() if found else output.strip().splitlines()[-1:]
-    reason = " ".join(each.strip() for each in lines if "HINT:" not in each)[:400].rstrip(".")
+    reason = masking.head(" ".join(each.strip() for each in lines if "HINT:" not in each), 400).rstrip(".")
     # pgBackRest reports a short write with an unrelated error number.
     return f"{reason} (the storage may be full)" if "unable to write" in reason else reason
 

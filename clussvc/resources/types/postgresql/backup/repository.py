@@ -13,6 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Finished
@@ -102,7 +103,7 @@ class Repository:
             if re.match(r"\[(Format|Crypto)Error\]", status["message"]):
                 raise self.failure("its info file is damaged, or repo1-cipher-type or repo1-cipher-pass is wrong")
             if status["code"] == _STATUS_UNREADABLE:
-                raise self.failure(" ".join(status["message"].splitlines()[:2])[:400].rstrip("."))
+                raise self.failure(masking.head(" ".join(status["message"].splitlines()[:2]), 400).rstrip("."))
         return stanza
 
 

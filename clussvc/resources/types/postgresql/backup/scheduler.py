@@ -9,6 +9,7 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from clussvc import masking
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.finished_command import FinishedCommand
@@ -237,5 +238,4 @@ class BackupWorker(Worker):
                 raise ClusterError("not-permitted", "this node no longer takes backups")
             self._warn_if_overdue()
         with log.open("rb") as file:
-            file.seek(max(0, log.stat().st_size - LOG_TAIL_BYTES))
-            return FinishedCommand(status=status, output=file.read().decode(errors="replace"))
+            return FinishedCommand(status=status, output=masking.read_tail(file, LOG_TAIL_BYTES))

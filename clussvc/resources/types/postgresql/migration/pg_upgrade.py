@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.linux.files import replace_file, sync_directory
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.sessions import session_options
@@ -241,4 +242,4 @@ def _report(output: str, work: Path, new: Path) -> str:
             lines = path.read_text(errors="replace").splitlines()
             details = [line for line in lines if path.suffix == ".txt" or re.search("(ERROR|FATAL): ", line)]
             text = f"{text.replace(str(path), path.name)} ({'; '.join(details[:10])})"
-    return " ".join(text.split())[:REPORT_LENGTH_MAX].rstrip(".") or "it was killed"
+    return masking.head(" ".join(text.split()), REPORT_LENGTH_MAX).rstrip(".") or "it was killed"

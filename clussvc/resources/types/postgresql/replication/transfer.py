@@ -25,7 +25,7 @@ def transfer(
 ) -> None:
     """Run the program. ``limit_mb`` limits what it writes per second. Raises ClusterError(``not-copied``)."""
     resource = server.resource
-    earlier = resource.last_output(200)
+    earlier = resource.last_output()[-200:]  # Only a marker, which must not be masked.
     process = resource.start_process(argv, user=server.layout.user, essential=False, environment=environment)
     throttle = Throttle(process.pid, limit_mb << 20)
 

@@ -11,6 +11,7 @@ import time
 from collections.abc import Collection
 from typing import Final
 
+from clussvc import masking
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
@@ -218,14 +219,15 @@ class ServerProcess:
 
     def _with_reinit_advice(self, reason: str) -> str:
         """Add the command that replaces the data to the reason for a failed recovery, which a retry rarely fixes."""
+        summary = textwrap.shorten(masking.redactor().redact(reason), REASON_LENGTH_MAX, placeholder="...")
         if shortage := data.space_shortage(self._layout.data):
-            return f"{textwrap.shorten(reason, REASON_LENGTH_MAX, placeholder='...')}. {shortage}"
+            return f"{summary}. {shortage}"
         command = self._upstream.discard_command() if self.settings.origin.is_own else ""
         if not command or not data.may_be_damaged(self._log.tail()):
             return reason
         advice = f"If the data are damaged, replace them from the primary: {command}"
         self._resource.log_error(f"the recovery of {self._layout.data} failed: {reason}. {advice}")
-        return f"{textwrap.shorten(reason, REASON_LENGTH_MAX, placeholder='...')}. {advice}"
+        return f"{summary}. {advice}"
 
     def configure(self, changed: Collection[str] = ()) -> list[str]:
         """Apply settings and rules now, and return the problems with the ``changed`` properties."""

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc import masking
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.type_info import PropertyInfo
@@ -54,8 +55,7 @@ class ServerLog:
             return self._resource.last_output()
         try:
             with open(os.open(self._path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as log:
-                log.seek(max(log.seek(0, os.SEEK_END) - TAIL_BYTES, 0))
-                return log.read(TAIL_BYTES).decode(errors="replace").strip()
+                return masking.read_tail(log, TAIL_BYTES).strip()
         except OSError:
             return ""
 

@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from clussvc import masking
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX
 from clussvc.resources.monitor.logs import collector, resource_log, store
 from clussvc.resources.monitor.logs.store import Line, StoredLog
@@ -121,3 +122,44 @@ def test_pruning_removes_expired_files_then_rotated_ones_then_the_largest(tmp_pa
     assert ["busy.log", "busy.log.1", "loud.log", "quiet.log"] == sorted(os.listdir(tmp_path))
     store.prune(tmp_path, 100)
     assert ["busy.log", "quiet.log"] == sorted(os.listdir(tmp_path))
+
+
+@pytest.fixture
+def secrets():
+    values = {"SecretEnvironment": ("S=Head1234567890Tail",), "Phrase": "één\ntwo\nthree"}
+    masking.know_properties("app", masking.Properties(values, {"phrase"}))
+    yield
+    masking.know_properties("app")
+
+
+def test_a_secret_is_masked_before_a_long_line_is_split(logs, tmp_path, secrets):
+    write(logs, b"0" * (LINE_BYTES_MAX - 9) + b"Head1234567890Tail\n")
+
+    assert ["***"] == [text.lstrip("0") for text in texts(tmp_path)]
+
+
+@pytest.mark.parametrize("secret", ["Head1234567890Tail", "één\ntwo\nthree"])
+def test_a_secret_is_masked_wherever_a_read_ends(logs, tmp_path, secrets, secret):
+    output = f"got {secret}.\n".encode()
+    for cut in range(len(output)):
+        write(logs, output[:cut])
+        write(logs, output[cut:])
+
+    assert ["got ***."] * len(output) == texts(tmp_path)
+
+
+def test_a_secret_is_masked_although_its_line_was_flushed(logs, tmp_path, secrets):
+    for part in (b"got Head12345", b"67890Tail.\n", b"an ordinary H"):
+        write(logs, part)
+        logs.collect([], flush=True)
+
+    assert ["got ***", "***.", "an ordinary H"] == texts(tmp_path)
+    assert not logs.is_waiting
+
+
+def test_messages_and_the_last_output_show_no_part_of_a_secret(logs, tmp_path, secrets):
+    logs.log_of("app").add("error", "got één\ntwo\nthree")
+    write(logs, b"got Head1234567890Tail.\n")
+
+    assert ["got ***", "got ***."] == texts(tmp_path)
+    assert "***." == logs.log_of("app").last_output(9)

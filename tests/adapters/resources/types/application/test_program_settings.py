@@ -8,7 +8,6 @@ import socket
 import sys
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -23,6 +22,7 @@ from clussvc.model.monitor_messages import (
     ResourceReported,
     TakeOffline,
     WarningChanged,
+    secret_names_entry,
 )
 from clussvc.model.resources.conditions import NOT_READY
 from clussvc.model.settings import FILES_BYTES_MAX
@@ -138,6 +138,13 @@ def test_a_failure_has_the_last_output_without_escapes_and_secrets(driver, tmp_p
     assert detail.endswith("SIGSEGV: ...login with *** refused")
 
 
+def test_a_failure_shows_no_part_of_a_long_marked_secret(driver, tmp_path):
+    signed = "".join(f"{number}x" for number in range(110))
+    app = shell(tmp_path, "echo rejected $SIGNED; exit 3", Environment=(f"SIGNED={signed}",))
+    detail = failure_of(driver, replace(app, providers=secret_names_entry({"environment"})))
+    assert detail.endswith("status 3: rejected ***")
+
+
 @pytest.mark.parametrize(
     ("output", "excerpt"),
     [
@@ -147,7 +154,7 @@ def test_a_failure_has_the_last_output_without_escapes_and_secrets(driver, tmp_p
     ],
 )
 def test_the_output_is_cut_between_words(output, excerpt):
-    assert f"x: {excerpt}" == with_output("x", output, SimpleNamespace(properties={}), length_max=26)
+    assert f"x: {excerpt}" == with_output("x", output, length_max=26)
 
 
 def test_a_program_that_daemonizes_is_told_to_stay_in_the_foreground(driver, tmp_path):

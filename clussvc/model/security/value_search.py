@@ -1,0 +1,144 @@
+"""Search for known secrets in a text, also for those of which a cut has left only the beginning or the end.
+
+The time is linear in the length of the text, however many secrets there are.
+"""
+
+from __future__ import annotations
+
+import bisect
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final
+
+from clussvc.model.security.mask import MASK
+
+LENGTH_MIN: Final = 4
+"""Shorter secrets are only found by pattern."""
+WORD_BELOW: Final = 8
+"""Shorter secrets are only found as whole words."""
+PART_LENGTH_MIN: Final = 16
+"""The beginning or the end of a secret is found if it has this many characters."""
+_SEARCHED_SINGLY_MAX: Final = 128
+"""With more keys than this, it is faster to look up each position of the text."""
+
+Range = tuple[int, int]
+"""The start and the end of a part of a text."""
+
+
+class ValueSearch:
+    """An index of secrets by their first and their last characters."""
+
+    def __init__(self, secrets: Iterable[str]) -> None:
+        self._secrets = frozenset(secret for secret in secrets if len(secret) >= LENGTH_MIN)
+        self._sorted = sorted(self._secrets)
+        self.length_max = max(map(len, self._secrets), default=0)
+        self._lengths: dict[int, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
+        """For each width of a key, the lengths of the secrets that begin with each key."""
+        for secret in self._secrets:
+            width = next(width for width in (PART_LENGTH_MIN, WORD_BELOW, LENGTH_MIN) if width <= len(secret))
+            self._lengths[width][secret[:width]].add(len(secret))
+        self._beginnings = _Beginnings(self._sorted)
+        self._ends = _Beginnings(sorted(secret[::-1] for secret in self._secrets))
+
+    def ranges(self, text: str) -> list[Range]:
+        """Return the positions of the secrets and of their remains, in order and without overlap."""
+        found = [*self._whole(text)]
+        for start, end, is_inside_word in self._beginnings.find(text):
+            if end == len(text) or "..." in text[end - 3 : end + 4] or (is_inside_word and not text[end].isalnum()):
+                found.append((start, end))
+        for from_end, to_end, is_inside_word in self._ends.find(text[::-1]):
+            start, end = len(text) - to_end, len(text) - from_end
+            if text.endswith("...", 0, start) or (is_inside_word and not text[start - 1 : start].isalnum()):
+                found.append((start, end))
+        return merged(found)
+
+    def unfinished_from(self, text: str) -> int:
+        """Return where a secret begins that more text could complete; the length of the text if there is none."""
+        for start, end, _ in self._beginnings.find(text):
+            if end == len(text):
+                return start
+        for start in range(max(len(text) - PART_LENGTH_MIN, 0), len(text)):
+            index = bisect.bisect_left(self._sorted, text[start:])
+            if index < len(self._sorted) and self._sorted[index].startswith(text[start:]):
+                return start
+        return len(text)
+
+    def _whole(self, text: str) -> Iterator[Range]:
+        for width, lengths in self._lengths.items():
+            reached = 0
+            for start in _positions(text, lengths, width):
+                for length in lengths[text[start : start + width]]:
+                    end = start + length
+                    if reached < end <= len(text) and self._is_secret(text, start, end):
+                        reached = end
+                        yield start, end
+
+    def _is_secret(self, text: str, start: int, end: int) -> bool:
+        if end - start < WORD_BELOW and (text[start - 1 : start].isalnum() or text[end : end + 1].isalnum()):
+            return False
+        return text[start:end] in self._secrets
+
+
+class _Beginnings:
+    """An index that finds the beginnings of long secrets."""
+
+    def __init__(self, in_order: Iterable[str]) -> None:
+        self._by_key: dict[str, list[str]] = defaultdict(list)
+        for secret in in_order:
+            if len(secret) > PART_LENGTH_MIN:
+                self._by_key[secret[:PART_LENGTH_MIN]].append(secret)
+        self._length_max = {key: max(map(len, secrets)) for key, secrets in self._by_key.items()}
+
+    def find(self, text: str) -> Iterator[tuple[int, int, bool]]:
+        """Yield the start and the end of each beginning, and whether it ends inside a word of its secret."""
+        reached = 0
+        for start in _positions(text, self._by_key, PART_LENGTH_MIN):
+            if start + PART_LENGTH_MIN <= reached:
+                continue
+            key = text[start : start + PART_LENGTH_MIN]
+            secrets, rest = self._by_key[key], text[start : start + self._length_max[key]]
+            index = bisect.bisect_left(secrets, rest)
+            neighbours = secrets[max(index - 1, 0) : index + 1]
+            length, secret = max((_common_length(rest, secret), secret) for secret in neighbours)
+            reached = start + length
+            yield start, reached, length < len(secret) and secret[length - 1 : length + 1].isalnum()
+
+
+def _positions(text: str, keys: Collection[str], width: int) -> list[int]:
+    """Return the positions at which the text has one of the keys, which all have that width."""
+    if len(keys) > _SEARCHED_SINGLY_MAX:
+        return [start for start in range(len(text) - width + 1) if text[start : start + width] in keys]
+    positions = []
+    for key in keys:
+        start = text.find(key)
+        while start >= 0:
+            positions.append(start)
+            start = text.find(key, start + 1)
+    return sorted(positions)
+
+
+def _common_length(one: str, other: str) -> int:
+    lengths = range(1, min(len(one), len(other)) + 1)
+    return bisect.bisect_left(lengths, True, key=lambda length: not one.startswith(other[:length]))
+
+
+def merged(ranges: Iterable[Range]) -> list[Range]:
+    """Return the ranges in order, with those joined that overlap."""
+    joined: list[Range] = []
+    for start, end in sorted(ranges):
+        if joined and start < joined[-1][1]:
+            joined[-1] = joined[-1][0], max(end, joined[-1][1])
+        else:
+            joined.append((start, end))
+    return joined
+
+
+def masked_part(text: str, ranges: list[Range], start: int, end: int) -> str:
+    """Return ``text[start:end]`` with a mask for what it has of each range. The ranges must be merged."""
+    parts = []
+    index = bisect.bisect_right(ranges, start, key=lambda secret: secret[1])
+    while start < end and index < len(ranges) and ranges[index][0] < end:
+        parts += [text[start : ranges[index][0]], MASK]
+        start = ranges[index][1]
+        index += 1
+    return "".join([*parts, text[start:end]])
