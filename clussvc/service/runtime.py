@@ -360,6 +360,7 @@ class Runtime:
     def run(self) -> None:
         """Run until the core requests a stop. The calling thread becomes the core thread."""
         events: list[Event] = [Tick()]
+        self.secrets.core_thread = threading.current_thread()
         gc_scheduler = GcScheduler()
         gc_scheduler.begin(self._clock.now_ms())
         while not self._stopped.is_set():
@@ -376,6 +377,7 @@ class Runtime:
                 self._between_turns()
             gc_scheduler.collect_if_due(self._clock.now_ms(), idle=all(isinstance(event, Tick) for event in events))
             events = self._next_events()
+        self.secrets.core_thread = None
         self._log_some(len(self._unlogged))
         self._writer.close()
 
@@ -446,7 +448,8 @@ class Runtime:
             self._handlers[type(action)](action)
         if self._unlogged and started_ms >= self._lines_due_ms and not (more or tick_follows):
             self._log_some(LINES_PER_TURN_MAX)
-            self._lines_due_ms = started_ms + (0 if self._unlogged else LINES_GAP_MS)
+            has_more = self._unlogged and self.secrets.is_prepared
+            self._lines_due_ms = started_ms + (0 if has_more else LINES_GAP_MS)
         if self._clock.now_ms() - since_ms >= SLOW_TURN_MS:
             self._writer.yield_to_core()
 
@@ -462,6 +465,8 @@ class Runtime:
                 self._applied.notify_all()
 
     def _log_some(self, most: int) -> None:
+        if self._unlogged and not self._stopped.is_set() and not self.secrets.is_prepared:
+            return  # The records could quote a secret that is not known yet.
         for _ in range(min(most, len(self._unlogged))):
             self._log_record(self.secrets.entry(self._unlogged.popleft()))
 

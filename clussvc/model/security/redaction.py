@@ -72,6 +72,10 @@ class Redactor:
     @property
     def search(self) -> ValueSearch:
         """The index of the values in all their spellings."""
+        return self._search or self.build_index()
+
+    def build_index(self) -> ValueSearch:
+        """Build ``search`` now, unless that was done. Otherwise its first use does."""
         if self._search is None:
             secrets = (value for value in self.values if len(value) >= LENGTH_MIN)
             self._search = ValueSearch(variant for secret in secrets for variant in _variants_of(secret))
