@@ -60,13 +60,20 @@ has been silent for at most its ``silent_ms``. It is never evidence of a silence
 """
 
 
+REPORT_MODULUS = 2**32
+"""A report has only the low 32 bits of a boot number and of a sequence number (docs/decisions/counters.md)."""
+_REPORTED_WILL = REPORT_MODULUS - 1
+_SILENT_MS_MAX = 2**32 - 1
+"""A longer silence is reported as this one."""
+
+
 class PeerReport(NamedTuple):
     """A heartbeat's report on one other node. A tuple for speed, since a heartbeat may have one for every node."""
 
     node: NodeId
     boot: int
     seq: int
-    """The newest sequence number received from that boot; 0 if there is none."""
+    """The low bits of the newest sequence number received from that boot; 0 if there is none."""
     silent_ms: int
     """Time since that heartbeat, or since the reporter began tracking the node."""
 
@@ -158,11 +165,27 @@ def remembered_later_boot(received: ReceivedHeartbeat, node: NodeId, *, boot: in
     """
     if received.acknowledged_ms is not None:
         return 0
-    for report in received.heartbeat.reports:
-        if report.node == node:
-            later = (report.boot, report.seq) > (boot & 0xFFFFFFFF, seq)
-            return report.boot if later and report.silent_ms >= quiet_ms else 0
-    return 0
+    report = next((report for report in received.heartbeat.reports if report.node == node), None)
+    if report is None or not report.seq or report.silent_ms < quiet_ms:
+        return 0
+    # Boot numbers jump by any amount while they follow the clock, which they do only below the modulus.
+    remembered = report.boot if boot < REPORT_MODULUS else _nearest(report.boot, boot)
+    is_later = remembered > boot or (remembered == boot and _reports_later_seq(report, seq))
+    return remembered if is_later else 0
+
+
+def _reports_later_seq(report: PeerReport, seq: int) -> bool:
+    """Return whether a report is certainly about a later heartbeat of the same boot than number ``seq``."""
+    if report.seq > seq or report.seq == _REPORTED_WILL:
+        return True
+    # A capped silence may have lasted for any number of heartbeats. A shorter one is far from half the modulus.
+    return report.silent_ms < _SILENT_MS_MAX and _nearest(report.seq, seq) > seq
+
+
+def _nearest(low_bits: int, known: int) -> int:
+    """Return the number with these low bits that is closest to ``known``."""
+    half = REPORT_MODULUS // 2
+    return known + (low_bits - known + half) % REPORT_MODULUS - half
 
 
 @dataclass(slots=True)

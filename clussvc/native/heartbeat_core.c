@@ -6,6 +6,10 @@
 
 #define VERSION 2
 #define COVERED_SEQ_MAX 3 /* Unacknowledged heartbeats after which unicast is used again. */
+#define REPORTED_NONE 0   /* The sequence number in a report on a node that was never heard. */
+#define REPORTED_WILL UINT32_MAX /* The same after a last will. */
+/* An older report acknowledges nothing. This is far above any lease, and far below the time of 2^32 heartbeats. */
+#define ACKNOWLEDGED_AGE_MS_MAX (24 * 3600 * 1000)
 
 static const uint8_t magic[4] = {'C', 'L', 'H', 'B'};
 
@@ -101,14 +105,26 @@ contains(const uint16_t *nodes, size_t count, uint16_t node)
     return false;
 }
 
-bool
+_Static_assert(HB_PEERS_MAX > HB_NODES_MAX, "a full table has a former peer");
+
+/* Returns an unused entry, or else that of the peer outside `nodes` that has been silent for the longest time. */
+static struct hb_peer *
+spare_peer(struct hb_core *core, const uint16_t *nodes, size_t count)
+{
+    if (core->peer_count < HB_PEERS_MAX)
+        return &core->peers[core->peer_count++];
+    struct hb_peer *oldest = NULL;
+    for (size_t at = 0; at < HB_PEERS_MAX; at++) {
+        struct hb_peer *peer = &core->peers[at];
+        if ((oldest == NULL || peer->quiet_from_ms < oldest->quiet_from_ms) && !contains(nodes, count, peer->node))
+            oldest = peer;
+    }
+    return oldest;
+}
+
+void
 hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t now_ms)
 {
-    size_t fresh = 0;
-    for (size_t at = 0; at < count; at++)
-        fresh += hb_find(core, nodes[at]) == NULL;
-    if (count > HB_NODES_MAX || core->peer_count + fresh > HB_PEERS_MAX)
-        return false;
     for (size_t at = 0; at < core->peer_count; at++)
         core->peers[at].known = core->peers[at].known && contains(nodes, count, core->peers[at].node);
     for (size_t at = 0; at < count; at++) {
@@ -116,7 +132,7 @@ hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t 
         if (peer != NULL && peer->known)
             continue;
         if (peer == NULL) {
-            peer = &core->peers[core->peer_count++];
+            peer = spare_peer(core, nodes, count);
             memset(peer, 0, sizeof *peer);
             peer->node = nodes[at];
         }
@@ -137,7 +153,6 @@ hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t 
             core->digest += digest_of(core->peers[at].node);
             core->known_count++;
         }
-    return true;
 }
 
 void
@@ -280,8 +295,9 @@ hb_compose(struct hb_core *core, int64_t now_ms, uint8_t out[HB_DATAGRAM_BYTES_M
     core->short_length = 0;
     if (!core->vouched || now_ms >= core->vouched_until_ms)
         return 0;
-    core->seq++;
-    core->composed++;
+    do
+        core->seq++;
+    while ((uint32_t)core->seq == REPORTED_NONE || (uint32_t)core->seq == REPORTED_WILL);
     core->sent[core->seq % HB_SENT_MAX].seq = core->seq;
     core->sent[core->seq % HB_SENT_MAX].ms = now_ms;
 
@@ -330,6 +346,19 @@ static int64_t
 sent_ms(const struct hb_core *core, uint64_t seq)
 {
     return core->sent[seq % HB_SENT_MAX].seq == seq ? core->sent[seq % HB_SENT_MAX].ms : -1;
+}
+
+/* Returns the sequence number of our heartbeat that a report acknowledges, or 0 if it acknowledges none. */
+static uint64_t
+read_acknowledged(const struct hb_core *core, const uint8_t *hearing)
+{
+    if (get(hearing, 2) != core->node || get(hearing + 2, 4) != (uint32_t)core->boot)
+        return 0;
+    uint32_t low_bits = (uint32_t)get(hearing + 6, 4);
+    if (low_bits == REPORTED_NONE || get(hearing + 10, 4) > ACKNOWLEDGED_AGE_MS_MAX)
+        return 0;
+    uint32_t behind = (uint32_t)core->seq - low_bits;
+    return behind < core->seq ? core->seq - behind : 0;
 }
 
 /* A queue record: u32 datagram length, i64 arrival time, i64 acknowledged time, u8 withheld, the untagged datagram. */
@@ -523,8 +552,8 @@ hb_receive(struct hb_core *core, const uint8_t *data, size_t length, int64_t rec
     peer->covered = 0;
     for (size_t at = 0; at < count; at++) {
         const uint8_t *hearing = hearings + at * HB_HEARING_BYTES;
-        uint64_t newest = get(hearing + 6, 4);
-        if (get(hearing, 2) == core->node && get(hearing + 2, 4) == (uint32_t)core->boot && newest) {
+        uint64_t newest = read_acknowledged(core, hearing);
+        if (newest) {
             acknowledged_ms = sent_ms(core, newest);
             peer->acknowledged_seq = newest;
             peer->covered = hearing[14];

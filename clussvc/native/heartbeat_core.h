@@ -18,6 +18,10 @@
  * Levels above 3 set both bits and put the excess into bits 3 to 7 of `phase`. Releases before 0.3.0 drop such a
  * heartbeat as malformed, so a node may announce a level above 3 only while the cluster is at level 2 or higher.
  *
+ * A report has only the low 32 bits of a boot and of a sequence number. The node that it is about takes them for its
+ * newest heartbeat with those bits, unless the reported silence is so long that they may be from an earlier wrap. It
+ * skips the numbers whose low bits mean "never heard" (all zeros) or a last will (all ones).
+ *
  * `networks` has one bit for each of the reporter's addresses. It is set if that node's newest heartbeat arrived there
  * by multicast, so that the next one needs no unicast copy.
  *
@@ -54,7 +58,7 @@
 #include <stdint.h>
 
 #define HB_NODES_MAX 255     /* Peers of one node. Releases before 0.3.0 accept 64. */
-#define HB_PEERS_MAX 256     /* Current and former nodes, whose sequence numbers are kept against replay. */
+#define HB_PEERS_MAX 256     /* Current and the latest former nodes, whose sequence numbers are kept against replay. */
 #define HB_NETWORKS_MAX 8    /* Addresses per node. */
 #define HB_SENT_MAX 256      /* Remembered send times; 5 s at the fastest profile. */
 #define HB_PHASES 6          /* Number of node phases; larger values are malformed. */
@@ -183,7 +187,6 @@ struct hb_core {
 
     uint64_t outcomes[HB_OUTCOMES];
     uint64_t overflowed; /* Heartbeats dropped because the service did not take them in time. */
-    uint64_t composed;
 
     uint8_t queue[HB_QUEUE_BYTES]; /* Must be last: hb_init zeroes everything before it. */
 };
@@ -215,8 +218,8 @@ struct hb_record {
 
 void hb_init(struct hb_core *core, uint16_t node, uint64_t boot, const uint8_t key[HB_KEY_BYTES], uint8_t key_number);
 
-/* Sets the other nodes of the cluster. Returns false, and changes nothing, if there are too many. */
-bool hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t now_ms);
+/* Sets the other nodes of the cluster. There are at most HB_NODES_MAX. */
+void hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t now_ms);
 
 /* Sets the peers whose silence wakes the service once it has lasted watch_ms. */
 void hb_watch(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t watch_ms);

@@ -264,7 +264,7 @@ heartbeats_init(PyObject *object, PyObject *args, PyObject *kwargs)
     pthread_mutexattr_destroy(&attributes);
     self->lock_made = true;
     hb_init(self->core, node, boot, key.buf, key_number);
-    self->core->seq = self->core->composed = sent; /* Continue after an earlier process of this boot. */
+    self->core->seq = sent; /* Continue after an earlier process of this boot. */
     self->core->level = level;
     self->core->short_peers = short_peers;
     PyBuffer_Release(&key);
@@ -326,10 +326,8 @@ heartbeats_set_peers(PyObject *object, PyObject *args)
         nodes[at] = (uint16_t)node;
     }
     pthread_mutex_lock(&self->lock);
-    bool done = hb_set_peers(self->core, nodes, (size_t)count, now_ms);
+    hb_set_peers(self->core, nodes, (size_t)count, now_ms);
     pthread_mutex_unlock(&self->lock);
-    if (!done)
-        return PyErr_Format(PyExc_ValueError, "more than %d nodes have been peers", HB_PEERS_MAX);
     Py_RETURN_NONE;
 }
 
@@ -651,7 +649,7 @@ heartbeats_statistics(PyObject *object, PyObject *unused)
     uint64_t outcomes[HB_OUTCOMES];
     pthread_mutex_lock(&self->lock);
     memcpy(outcomes, self->core->outcomes, sizeof outcomes);
-    unsigned long long overflowed = self->core->overflowed, composed = self->core->composed;
+    unsigned long long overflowed = self->core->overflowed, composed = self->core->seq;
     unsigned long long sent = self->sent, multicast = self->multicast_sent, failed = self->send_failed,
                        unread = self->receive_failed, late = self->late_max_ms;
     pthread_mutex_unlock(&self->lock);

@@ -40,6 +40,8 @@ look(void)
     require(counted == datagrams, "every datagram is counted once");
     require(core->queue_used <= HB_QUEUE_BYTES, "the queue is within its bound");
     require(core->peer_count <= HB_PEERS_MAX, "the peers are within their bound");
+    for (size_t number = 0; number < core->peer_count; number++)
+        require(core->peers[number].acknowledged_seq <= core->seq, "no future number is acknowledged");
     require(core->outcomes[HB_RECEIVED] + core->outcomes[HB_WITHHELD] == taken + core->queue_records + core->overflowed,
             "what was received is taken, waits, or was pushed out");
 }
@@ -70,6 +72,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     hb_set_peers(sender, others, 3, 0);
     hb_init(core, 1, 3, key, 0);
     hb_set_peers(core, nodes, 3, now_ms);
+    core->seq = size & 2 ? UINT32_MAX - 4 : 0;
+    sender->seq = size & 4 ? UINT32_MAX - 4 : 0;
     core->level = sender->level = HB_SHORT_LEVEL;
     core->short_peers = sender->short_peers = 3;
     core->short_silence_ms = size & 1 ? 150 : 15000;
@@ -87,6 +91,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             hb_vouch(core, &content, now_ms + place, now_ms + place / 2, what & 8);
             size_t written = hb_compose(core, now_ms, out);
             require(written <= HB_DATAGRAM_BYTES_MAX && (written == 0) == (place == 0), "composed while vouched for");
+            struct hb_heard heard;
+            if (what & 16)
+                hb_receive(sender, out, written, 0, 0, false, &heard); /* Its next heartbeats acknowledge this one. */
             for (size_t number = 0; number < core->peer_count; number++) {
                 size_t shortened = hb_compose_short(core, &core->peers[number], out);
                 require(shortened <= HB_DATAGRAM_BYTES_MAX && (written || !shortened), "only a heartbeat is shortened");
@@ -105,6 +112,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             struct hb_record record;
             while (hb_take(core, &record)) {
                 require(record.count <= HB_NODES_MAX && record.content.phase < HB_PHASES, "what is taken makes sense");
+                require(record.acknowledged_ms <= record.received_ms, "only what was sent is acknowledged");
                 taken++;
             }
             break;

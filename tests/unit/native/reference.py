@@ -18,6 +18,7 @@ TAG_BYTES = 16
 NODES_MAX = 255
 DATAGRAM_BYTES_MAX = HEADER.size + CONTENT.size + NODES_MAX * PEER_REPORT.size + TAG_BYTES
 SENT_MAX = 256
+DAY_MS = 86_400_000
 STOPPED = 5
 NOTE = 0xFFFF
 
@@ -72,8 +73,10 @@ class ReferenceHeartbeats:
         _, grants_until_ms, phase, attempt, incarnation, index, voters_version, marks = self.vouched
         flags = int(self.probe) | (2 if now_ms < grants_until_ms else 0) | marks << 2 | min(self.level, 3) << 6
         self.seq += 1
+        while self.seq % 2**32 in (0, 2**32 - 1):
+            self.seq += 1
+        self.sent = {seq: at_ms for seq, at_ms in self.sent.items() if (self.seq - seq) % SENT_MAX}
         self.sent[self.seq] = now_ms
-        self.sent.pop(self.seq - SENT_MAX, None)
         known = {node: peer for node, peer in self.peers.items() if peer.known}
         data = HEADER.pack(b"CLHB", 2, 0, self.node, self.boot, incarnation, self.seq)
         count = len(known) + len(self.notes)
@@ -121,9 +124,9 @@ class ReferenceHeartbeats:
             return "dropped.replayed", False
         hearings = list(PEER_REPORT.iter_unpack(rest))
         acknowledged_ms = -1
-        for node, heard_boot, heard_seq, _, _ in hearings:
-            if (node, heard_boot) == (self.node, self.boot & 0xFFFFFFFF) and heard_seq:
-                acknowledged_ms = self.sent.get(heard_seq, -1)
+        for node, heard_boot, heard_seq, silent_ms, _ in hearings:
+            if (node, heard_boot) == (self.node, self.boot & 0xFFFFFFFF) and heard_seq and silent_ms <= DAY_MS:
+                acknowledged_ms = {seq % 2**32: at_ms for seq, at_ms in self.sent.items()}.get(heard_seq, -1)
                 break
         peer.boot, peer.seq = boot, seq
         withheld = any(node == sender and note_flags & 1 for node, note_flags, _ in self.notes)

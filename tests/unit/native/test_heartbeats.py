@@ -28,10 +28,13 @@ DROPS = (
 
 LEVELS = {1: 2, 2: 4, 3: 34}
 """A level that fits into the flags, the first that does not, and the highest."""
+SENT = {1: 0, 2: 2**32 - 3, 3: 2**33 - 2}
 
 
-def heartbeats(node: int = 1, *, boot: int = 1, peers: tuple[int, ...] = (2, 3), level: int = 0) -> Heartbeats:
-    made = Heartbeats(node, boot, KEY, level=level)
+def heartbeats(
+    node: int = 1, *, boot: int = 1, peers: tuple[int, ...] = (2, 3), level: int = 0, sent: int = 0
+) -> Heartbeats:
+    made = Heartbeats(node, boot, KEY, level=level, sent=sent)
     made.set_peers(peers, 0)
     return made
 
@@ -81,8 +84,8 @@ steps = st.one_of(
 def test_the_c_core_matches_the_reference(script: list[tuple[str, int, int, bool]], phases: list[int]) -> None:
     """Sent bytes and received fields are equal, whatever is lost, duplicated, delayed or corrupted."""
     others = {node: tuple(peer for peer in (1, 2, 3) if peer != node) for node in (1, 2, 3)}
-    natives = {node: heartbeats(node, boot=node, peers=others[node], level=LEVELS[node]) for node in others}
-    twins = {node: ReferenceHeartbeats(node=node, boot=node, key=KEY, level=LEVELS[node]) for node in others}
+    natives = {node: heartbeats(node, boot=node, peers=others[node], level=LEVELS[node], sent=SENT[node]) for node in others}
+    twins = {node: ReferenceHeartbeats(node=node, boot=node, key=KEY, level=LEVELS[node], seq=SENT[node]) for node in others}
     for node, twin in twins.items():
         twin.set_peers(others[node], 0)
     said: list[bytes] = []
