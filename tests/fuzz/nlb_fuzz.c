@@ -74,7 +74,7 @@ nlb_flow_find(struct nlb_flows *known, uint32_t which, const struct nlb_key *key
     uint64_t noted = nlb_set_find(&sets[which][nlb_set_number(name, SETS)], name);
     if (noted == 0)
         return NULL;
-    found = nlb_noted_flow(noted);
+    found = nlb_noted_flow(noted, known->now_ticks);
     const struct nlb_flow *put = shadow_of(which, key);
     require(put != NULL && put->state == found.state && put->seen_ticks == found.seen_ticks, "sets know what was put");
     return &found;
@@ -90,14 +90,14 @@ nlb_flow_put(struct nlb_flows *known, uint32_t which, const struct nlb_key *key,
     uint64_t left = UINT64_MAX;
     int there = nlb_set_find(set, name) != 0;
     for (uint32_t way = 0; way < NLB_WAYS; way++) {
-        uint64_t seen = set->noted[way] == 0 ? 0 : nlb_noted_flow(set->noted[way]).seen_ticks;
+        uint64_t seen = set->noted[way] == 0 ? 0 : nlb_noted_flow(set->noted[way], known->now_ticks).seen_ticks;
         left = seen < left ? seen : left;
     }
     struct nlb_set before = *set;
     nlb_set_put(set, name, key, flow);
     for (uint32_t way = 0; way < NLB_WAYS; way++)
         require(there || set->noted[way] == before.noted[way] || before.noted[way] == 0 ||
-                    nlb_noted_flow(before.noted[way]).seen_ticks == left,
+                    nlb_noted_flow(before.noted[way], known->now_ticks).seen_ticks == left,
                 "the oldest gives way");
     struct nlb_flow *put = shadow_of(which, key);
     if (put == NULL) {
@@ -307,9 +307,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     memset(sets, 0, sizeof sets);
     shadows = 0;
-    flows.now_ticks = 0;
     if (size < 16 || size > INPUT_BYTES_MAX || !choose_table(data))
         return 0;
+    flows.now_ticks = data[size - 1] & 1 ? NLB_TICKS_MASK - size * 10 : 0; /* The times in the sets wrap midway. */
     data += 16;
     size -= 16;
     uint8_t kept[8] = {0};
@@ -352,6 +352,18 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 }
 
 #ifdef STANDALONE
+/* Overfill one set while its times wrap, which random frames rarely do. nlb_flow_put checks each eviction. */
+static void
+evict_across_the_wrap(void)
+{
+    for (uint16_t number = 0; number < 3 * NLB_WAYS; number++) {
+        struct nlb_key key = {.client_port = number};
+        struct nlb_name name = {.high = number, .low = 2, .spot = number};
+        flows.now_ticks = NLB_TICKS_MASK - NLB_WAYS + number;
+        nlb_flow_put(&flows, NLB_FLOWS_OPEN, &key, &name, &(struct nlb_flow){flows.now_ticks, NLB_OPEN});
+    }
+}
+
 #define NLB_REASON_WORD(name, verdict, text) text,
 static const char *const names[] = {NLB_REASONS(NLB_REASON_WORD)};
 
@@ -360,6 +372,7 @@ int
 main(int argc, char **argv)
 {
     uint64_t state = argc > 2 ? strtoull(argv[2], NULL, 10) | 1 : 1, runs = argc > 1 ? strtoull(argv[1], NULL, 10) : 1000;
+    evict_across_the_wrap();
     for (uint64_t run = 0; run < runs; run++) {
         uint8_t input[1024];
         for (size_t at = 0; at < sizeof input; at++) {

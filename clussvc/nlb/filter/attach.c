@@ -510,6 +510,8 @@ program_rule_counters(PyObject *object, PyObject *unused)
 
 /* Flows are read and removed in place while the program runs; see core/nlb_sets.h. */
 
+static bool read_ticks(uint64_t *ticks);
+
 static const struct nlb_table *
 loaded_table(const Program *self)
 {
@@ -523,9 +525,10 @@ places(const Program *self, uint32_t which)
 }
 
 static bool
-read_place(const Program *self, const struct nlb_table *loaded, uint32_t which, uint32_t place, struct nlb_entry *entry)
+read_place(const Program *self, const struct nlb_table *loaded, uint32_t which, uint32_t place, uint64_t now_ticks,
+           struct nlb_entry *entry)
 {
-    return nlb_read_place(loaded, &self->sets[which][place / NLB_WAYS], place % NLB_WAYS, entry);
+    return nlb_read_place(loaded, &self->sets[which][place / NLB_WAYS], place % NLB_WAYS, now_ticks, entry);
 }
 
 static PyObject *
@@ -534,14 +537,15 @@ program_flows(PyObject *object, PyObject *args)
     Program *self = (Program *)object;
     unsigned limit;
     unsigned long long seen_before = UINT64_MAX;
-    if (!PyArg_ParseTuple(args, "I|K", &limit, &seen_before) || !is_open(self))
+    uint64_t now_ticks;
+    if (!PyArg_ParseTuple(args, "I|K", &limit, &seen_before) || !is_open(self) || !read_ticks(&now_ticks))
         return NULL;
     const struct nlb_table *loaded = loaded_table(self);
     PyObject *result = PyList_New(0);
     struct nlb_entry entry;
     for (uint32_t which = 0; which < NLB_FLOW_TABLES; which++)
         for (uint32_t place = 0; result != NULL && place < places(self, which); place++) {
-            if (!read_place(self, loaded, which, place, &entry) || entry.flow.seen_ticks >= seen_before)
+            if (!read_place(self, loaded, which, place, now_ticks, &entry) || entry.flow.seen_ticks >= seen_before)
                 continue;
             if (PyList_Size(result) >= (Py_ssize_t)limit)
                 break;
@@ -570,7 +574,7 @@ program_count(PyObject *object, PyObject *args)
     struct nlb_entry entry;
     for (uint32_t which = NLB_FLOWS_OPENING; which <= NLB_FLOWS_OPEN; which++)
         for (uint32_t place = 0; place < places(self, which); place++)
-            if (read_place(self, loaded, which, place, &entry))
+            if (read_place(self, loaded, which, place, now_ticks, &entry))
                 nlb_count_flow(table, which, &entry.key, &entry.flow, now_ticks, counts);
     PyObject *result = nlb_counts_as_dict(counts);
     free(counts);
@@ -596,12 +600,13 @@ program_flow(PyObject *object, PyObject *args)
     Program *self = (Program *)object;
     struct nlb_key key;
     struct nlb_flow flow;
+    uint64_t now_ticks;
     const struct nlb_table *table = read_flow(self, args, &key);
-    if (table == NULL)
+    if (table == NULL || !read_ticks(&now_ticks))
         return NULL;
     const uint32_t order[] = {NLB_FLOWS_OPEN, NLB_FLOWS_OPENING};
     for (int at = 0; at < 2; at++)
-        if (nlb_find_in_sets(table, self->sets[order[at]], self->set_counts[order[at]], &key, &flow))
+        if (nlb_find_in_sets(table, self->sets[order[at]], self->set_counts[order[at]], &key, now_ticks, &flow))
             return Py_BuildValue("IKK", order[at], (unsigned long long)flow.state,
                                  (unsigned long long)flow.seen_ticks);
     Py_RETURN_NONE;
@@ -617,7 +622,8 @@ program_forget(PyObject *object, PyObject *args)
     const struct nlb_table *table = read_flow(self, args, &key);
     if (table == NULL)
         return NULL;
-    bool there = nlb_find_in_sets(table, self->sets[NLB_FLOWS_OPEN], self->set_counts[NLB_FLOWS_OPEN], &key, &flow);
+    /* The flow's time is not used. */
+    bool there = nlb_find_in_sets(table, self->sets[NLB_FLOWS_OPEN], self->set_counts[NLB_FLOWS_OPEN], &key, 0, &flow);
     nlb_forget_in_sets(table, self->sets[NLB_FLOWS_OPEN], self->set_counts[NLB_FLOWS_OPEN], &key);
     return PyBool_FromLong(there);
 }
@@ -705,13 +711,11 @@ load_ticks_program(void)
     return bpf(BPF_PROG_LOAD, &attributes);
 }
 
-static PyObject *
-program_ticks(PyObject *object, PyObject *unused)
+/* Read the kernel's tick count. Return false with an exception set on error. */
+static bool
+read_ticks(uint64_t *ticks)
 {
-    (void)object;
-    (void)unused;
     uint8_t frame[64] = {0};
-    uint64_t ticks;
     union bpf_attr attributes;
     if (ticks_program < 0)
         ticks_program = load_ticks_program();
@@ -720,10 +724,21 @@ program_ticks(PyObject *object, PyObject *unused)
     attributes.test.data_in = attributes.test.data_out = address_of(frame);
     attributes.test.data_size_in = attributes.test.data_size_out = sizeof frame;
     attributes.test.repeat = 1;
-    if (ticks_program < 0 || bpf(BPF_PROG_TEST_RUN, &attributes) < 0)
-        return refuse("the kernel's ticks cannot be read");
-    memcpy(&ticks, frame, sizeof ticks);
-    return PyLong_FromUnsignedLongLong(ticks);
+    if (ticks_program < 0 || bpf(BPF_PROG_TEST_RUN, &attributes) < 0) {
+        refuse("the kernel's ticks cannot be read");
+        return false;
+    }
+    memcpy(ticks, frame, sizeof *ticks);
+    return true;
+}
+
+static PyObject *
+program_ticks(PyObject *object, PyObject *unused)
+{
+    (void)object;
+    (void)unused;
+    uint64_t ticks;
+    return read_ticks(&ticks) ? PyLong_FromUnsignedLongLong(ticks) : NULL;
 }
 
 static PyMethodDef program_methods[] = {

@@ -35,11 +35,12 @@ struct nlb_entry {
 };
 
 /* Read one entry of a kernel set. Return false if it is empty or is being written. */
-bool nlb_read_place(const struct nlb_table *table, const struct nlb_set *set, uint32_t way, struct nlb_entry *entry);
+bool nlb_read_place(const struct nlb_table *table, const struct nlb_set *set, uint32_t way, uint64_t now_ticks,
+                    struct nlb_entry *entry);
 
 /* Look up a flow in a table of `count` sets. Return false if it is not there. */
 bool nlb_find_in_sets(const struct nlb_table *table, const struct nlb_set *sets, uint32_t count,
-                      const struct nlb_key *key, struct nlb_flow *flow);
+                      const struct nlb_key *key, uint64_t now_ticks, struct nlb_flow *flow);
 
 /* Remove a flow from a table of `count` sets. */
 void nlb_forget_in_sets(const struct nlb_table *table, struct nlb_set *sets, uint32_t count, const struct nlb_key *key);

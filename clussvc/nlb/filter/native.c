@@ -300,13 +300,14 @@ key_of_name(uint64_t high, uint64_t low, struct nlb_key *key)
 }
 
 bool
-nlb_read_place(const struct nlb_table *table, const struct nlb_set *set, uint32_t way, struct nlb_entry *entry)
+nlb_read_place(const struct nlb_table *table, const struct nlb_set *set, uint32_t way, uint64_t now_ticks,
+               struct nlb_entry *entry)
 {
     uint64_t noted = NLB_NOTED_ONCE(set, way), high = set->names[way].high, low = set->names[way].low;
     struct nlb_name name = {high, low, 0};
     if (noted == 0)
         return false;
-    entry->flow = nlb_noted_flow(noted);
+    entry->flow = nlb_noted_flow(noted, now_ticks);
     if (nlb_is_hashed(&name))
         entry->key = set->keys[way];
     else
@@ -317,12 +318,12 @@ nlb_read_place(const struct nlb_table *table, const struct nlb_set *set, uint32_
 
 bool
 nlb_find_in_sets(const struct nlb_table *table, const struct nlb_set *sets, uint32_t count, const struct nlb_key *key,
-                 struct nlb_flow *flow)
+                 uint64_t now_ticks, struct nlb_flow *flow)
 {
     struct nlb_name name;
     nlb_name_flow(table, key, &name);
     uint64_t noted = nlb_set_find(&sets[nlb_set_number(&name, count)], &name);
-    *flow = nlb_noted_flow(noted);
+    *flow = nlb_noted_flow(noted, now_ticks);
     return noted != 0;
 }
 

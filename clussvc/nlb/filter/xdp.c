@@ -61,7 +61,7 @@ nlb_flow_find(struct nlb_flows *flows, uint32_t which, const struct nlb_key *key
     uint64_t noted = set == NULL ? 0 : nlb_set_find(set, name);
     if (noted == 0)
         return NULL;
-    flows->cpu->found = nlb_noted_flow(noted);
+    flows->cpu->found = nlb_noted_flow(noted, bpf_jiffies64());
     return &flows->cpu->found;
 }
 

@@ -21,7 +21,9 @@
 #include "nlb_filter.h"
 
 #define NLB_STATE_BITS 3
-#define NLB_TICKS_BITS 40 /* A tick is at least a millisecond, so this lasts for 34 years of uptime. */
+#define NLB_TICKS_BITS 40 /* An entry has the low bits of its time, which wrap after 34 years at 1000 Hz. */
+#define NLB_TICKS_MASK ((1ull << NLB_TICKS_BITS) - 1)
+#define NLB_TICKS_AHEAD (1u << 20) /* An entry may be written this much later than its reader took the time. */
 #define NLB_TAG_BITS 21
 #define NLB_NOTED_ONCE(set, way) (*(const volatile uint64_t *)&(set)->noted[way])
 
@@ -35,15 +37,17 @@ nlb_set_number(const struct nlb_name *name, uint32_t sets)
 NLB_CODE uint64_t
 nlb_noted(const struct nlb_name *name, const struct nlb_flow *flow)
 {
-    uint64_t ticks = flow->seen_ticks & ((1ull << NLB_TICKS_BITS) - 1);
+    uint64_t ticks = flow->seen_ticks & NLB_TICKS_MASK;
     return name->spot << (64 - NLB_TAG_BITS) | ticks << NLB_STATE_BITS | flow->state;
 }
 
+/* Return the flow in an entry. Its time is the latest possible one with the entry's low bits. */
 NLB_CODE struct nlb_flow
-nlb_noted_flow(uint64_t noted)
+nlb_noted_flow(uint64_t noted, uint64_t now_ticks)
 {
-    struct nlb_flow flow = {noted << NLB_TAG_BITS >> (NLB_TAG_BITS + NLB_STATE_BITS),
-                            noted & ((1u << NLB_STATE_BITS) - 1)};
+    uint64_t latest_ticks = now_ticks + NLB_TICKS_AHEAD;
+    uint64_t age_ticks = (latest_ticks - (noted >> NLB_STATE_BITS)) & NLB_TICKS_MASK;
+    struct nlb_flow flow = {latest_ticks - age_ticks, noted & ((1u << NLB_STATE_BITS) - 1)};
     return flow;
 }
 
@@ -81,6 +85,7 @@ nlb_set_put(struct nlb_set *set, const struct nlb_name *name, const struct nlb_k
 {
     uint64_t noted = nlb_noted(name, flow);
     uint64_t oldest = UINT64_MAX;
+    uint64_t origin = (flow->seen_ticks + NLB_TICKS_AHEAD + 1) << NLB_STATE_BITS; /* The earliest possible time. */
     NLB_UNROLL
     for (uint32_t way = 0; way < NLB_WAYS; way++) {
         uint64_t there = NLB_NOTED_ONCE(set, way);
@@ -88,7 +93,9 @@ nlb_set_put(struct nlb_set *set, const struct nlb_name *name, const struct nlb_k
             set->noted[way] = noted;
             return;
         }
-        uint64_t dated = there << NLB_TAG_BITS | way; /* Timestamp and index; the tag is shifted out. */
+        /* All ones unless the entry is empty. A branch would add paths for the kernel's verifier. */
+        uint64_t used = 0 - (((there & ((1u << NLB_STATE_BITS) - 1)) + (1u << NLB_STATE_BITS) - 1) >> NLB_STATE_BITS);
+        uint64_t dated = ((there - origin) & used) << NLB_TAG_BITS | way; /* Time and index; the tag is shifted out. */
         if (dated < oldest)
             oldest = dated;
     }
