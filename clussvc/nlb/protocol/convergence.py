@@ -62,7 +62,7 @@ from clussvc.model.reports import Severity
 from clussvc.nlb.bucket_map import NOBODY
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, HostState
 from clussvc.nlb.mac import address_octets
-from clussvc.nlb.protocol.heartbeat import ConvergenceState, HostName, MapPart
+from clussvc.nlb.protocol.heartbeat import SHORT_SEQ_MAX, ConvergenceState, HostName, MapPart
 from clussvc.nlb.protocol.history import EventRecorder
 from clussvc.nlb.protocol.isolation import LOST_MAX, IsolationDetector
 from clussvc.nlb.protocol.local_host import LocalHost
@@ -140,28 +140,28 @@ class Convergence:
     def handle(self, event: NlbEvent, now_ms: int) -> tuple[NlbAction, ...]:
         """Process an event, and return the actions to perform in order."""
         self._now_ms = now_ms
-        changed = self._check_deadman(now_ms)
+        changed = self._rejoin_if_due(now_ms)
         changed |= self._dispatch(event, now_ms)
         return self._step(now_ms, changed=changed)
 
     def control(self, command: Control, now_ms: int) -> tuple[HostStatus, tuple[NlbAction, ...]]:
         """Apply an administrator's command. Return its status and the actions to perform."""
         self._now_ms = now_ms
-        self._check_deadman(now_ms)
+        self._rejoin_if_due(now_ms)
         status = self._participation.apply(command)
         return status, self._step(now_ms, changed=True)
 
     def set_rule_states(self, states: Mapping[int, RuleState], now_ms: int) -> tuple[NlbAction, ...]:
         """Set the desired rule states by rule code, whether or not the host is running. Missing rules are enabled."""
         self._now_ms = now_ms
-        changed = self._check_deadman(now_ms)
+        changed = self._rejoin_if_due(now_ms)
         changed |= self._local.rule_states.set_states(states)
         return self._step(now_ms, changed=changed)
 
     def answer_claim(self, claim: ArbitrationClaim, now_ms: int) -> tuple[ClaimVerdict, tuple[NlbAction, ...]]:
         """Judge another host's claim. The actions must be performed before the verdict is sent."""
         self._now_ms = now_ms
-        self._check_deadman(now_ms)
+        self._rejoin_if_due(now_ms)
         self._peers.expire(now_ms, self._local.detection_ms, self._isolation)
         verdict = self._judge(claim, now_ms) if self._running else ClaimVerdict.GRANTED
         return verdict, self._step(now_ms, changed=True)
@@ -454,18 +454,24 @@ class Convergence:
         self._arbiter.reset()
         self._negotiation.withdraw()
 
-    def _check_deadman(self, now_ms: int) -> bool:
-        """Drop the map and rejoin if this host has sent no heartbeat for so long that others may have taken over its
-        buckets. Return whether it did.
+    def _rejoin_if_due(self, now_ms: int) -> bool:
+        """Drop the map and rejoin if this boot cannot continue. Return whether it did.
+
+        Either this host has sent no heartbeat for so long that others may have taken over its buckets, or a host of an
+        earlier release would take its next sequence number for a replay, and this host for dead.
         """
         local, rate = self._local, self._sender.rate
-        if not self._running or rate.sent_ms is None or now_ms < rate.sent_ms + local.deadman_ms:
+        silent = rate.sent_ms is not None and now_ms >= rate.sent_ms + local.deadman_ms
+        wraps = local.seq >= SHORT_SEQ_MAX and not all(peer.heartbeat.reads_long_seq for peer in self._peers.all)
+        if not self._running or not (silent or wraps):
             return False
         had_map = local.adopted is not None
         self._drop_map()
         self._negotiation.listen_until_ms = now_ms + local.detection_ms
         rate.sent_ms = None
-        if had_map:
+        if had_map and not silent:
+            self._negotiation.begin(now_ms, "its sequence numbers are too large for a host of an earlier release")
+        elif had_map:
             self._negotiation.begin(now_ms, f"this host sent no heartbeat for {local.deadman_ms} ms")
             self._recorder.log_event(
                 0,

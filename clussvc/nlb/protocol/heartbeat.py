@@ -35,6 +35,9 @@ idle map and weight of each slot in use. It omits the new and ready maps, which 
 **Relaying.** A relayed heartbeat is a compact one with a feature bit. A relay request has its own signature, which
 release 0.3.0 and older drop in the kernel.
 
+**Sequence numbers** have 48 bits. The upper 16 are the upper half of the feature bits, which release 0.4.0 and older
+ignore. Extended heartbeats have only the lower 32, which merely tell recent ones apart.
+
 **Maps.** A map word holds a bucket bitmap if the cluster has at most 64 buckets, and otherwise a 64-bit digest of the
 bitmap. The bitmaps are then sent in as many extended heartbeats as needed, in an item that analysers show as unknown. A
 receiver caches them and looks them up by digest. The idle and ready words are always bitmaps, if necessary of 60 groups
@@ -75,6 +78,8 @@ GROUPS: Final = 60
 KEY_BYTES_MIN: Final = 16
 KEY_BYTES_MAX: Final = 64
 HOST_NAME_LENGTH_MAX: Final = 255
+SHORT_SEQ_MAX: Final = 2**32 - 1
+"""The largest sequence number that fits into its own field."""
 
 NO_ADDRESS: Final = IPv4Address(0)
 
@@ -84,6 +89,9 @@ _RESTORES_BUCKETS: Final = 1
 """The feature bit for :attr:`MembershipHeartbeat.restores_buckets`."""
 _CAN_RELAY: Final = 2
 _RELAYED: Final = 4
+_READS_LONG_SEQ: Final = 8
+_SEQ_SHIFT: Final = 16
+"""The position of the sequence number's upper bits among the feature bits."""
 _CODE_BYTES: Final = 16
 _HEADER: Final = struct.Struct("<III4s4s")
 _MEMBERSHIP: Final = struct.Struct("<III4s4sHHHHIIII33I33Q33Q33Q33Q33I" + "IIQIIQIII" + "72s16s")
@@ -216,11 +224,14 @@ class MembershipHeartbeat:
     """Whether the sender acts on relay requests. Release 0.3.0 and older do not."""
     relayed: bool = False
     """Whether this copy was sent by another host than ``host``."""
+    reads_long_seq: bool = False
+    """Whether the sender reads sequence numbers above ``SHORT_SEQ_MAX``. Release 0.4.0 and older do not."""
 
     @property
     def features(self) -> int:
         """The encoded feature bits."""
-        return _RESTORES_BUCKETS * self.restores_buckets | _CAN_RELAY * self.can_relay | _RELAYED * self.relayed
+        bits = _RESTORES_BUCKETS * self.restores_buckets | _CAN_RELAY * self.can_relay | _RELAYED * self.relayed
+        return bits | _READS_LONG_SEQ * self.reads_long_seq | self.seq >> 32 << _SEQ_SHIFT
 
 
 def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
@@ -231,7 +242,7 @@ def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
         heartbeat.host, heartbeat.default_host, heartbeat.state, heartbeat.rules,
         heartbeat.host_code, heartbeat.packets & 0xFFFFFFFF, heartbeat.team.word, members,
         *heartbeat.codes, *heartbeat.current, *heartbeat.new, *heartbeat.idle, *heartbeat.ready, *heartbeat.weights,
-        _MARK, heartbeat.generation, heartbeat.boot, heartbeat.seq, int(heartbeat.draining),
+        _MARK, heartbeat.generation, heartbeat.boot, heartbeat.seq & SHORT_SEQ_MAX, int(heartbeat.draining),
         heartbeat.agreement, heartbeat.table_code, heartbeat.buckets, heartbeat.features,
         b"", b"",
     )  # fmt: skip
@@ -245,7 +256,7 @@ def encode_compact(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
         COMPACT, VERSION, heartbeat.host, heartbeat.cluster, heartbeat.dip.packed,
         heartbeat.host, heartbeat.default_host, heartbeat.state, heartbeat.rules,
         heartbeat.host_code, heartbeat.packets & 0xFFFFFFFF, heartbeat.team.word, members,
-        _MARK, heartbeat.generation, heartbeat.boot, heartbeat.seq, int(heartbeat.draining),
+        _MARK, heartbeat.generation, heartbeat.boot, heartbeat.seq & SHORT_SEQ_MAX, int(heartbeat.draining),
         heartbeat.agreement, heartbeat.table_code, heartbeat.buckets, heartbeat.features,
     )  # fmt: skip
     slots = (
@@ -314,6 +325,7 @@ def _heartbeat_of(fields: Sequence[Any]) -> MembershipHeartbeat | FrameRefusal:
         _, version, host, address, dip, same_host, default_host, state, rules, host_code, packets, team, members,
         *words, mark, generation, boot, seq, flags, agreement, table_code, buckets, features,
     ) = fields  # fmt: skip
+    seq |= features >> _SEQ_SHIFT << 32
     possible = (
         version >> 8 == VERSION >> 8 and mark == _MARK and 1 <= host <= HOSTS_MAX and same_host == host
         and default_host <= HOSTS_MAX and state <= max(ConvergenceState) and rules <= RULES_MAX and flags <= 1
@@ -350,6 +362,7 @@ def _heartbeat_of(fields: Sequence[Any]) -> MembershipHeartbeat | FrameRefusal:
         restores_buckets=bool(features & _RESTORES_BUCKETS),
         can_relay=bool(features & _CAN_RELAY),
         relayed=bool(features & _RELAYED),
+        reads_long_seq=bool(features & _READS_LONG_SEQ),
     )
 
 
@@ -465,6 +478,10 @@ class MapPart:
     """Bitmaps by slot."""
 
 
+def _our_item(boot: int, seq: int, buckets: int, slots: int) -> bytes:
+    return _EXTENDED.pack(_ITEM_OURS, 0, 0, 0, boot, seq & SHORT_SEQ_MAX, buckets, slots)
+
+
 def encode_name(message: HostName, key: bytes) -> bytes:
     """Return the payload: the published name item, followed by our own item, which analysers show as unknown."""
     name = message.name[:HOST_NAME_LENGTH_MAX].encode("utf-16-le", errors="replace") + b"\0\0" + bytes(_NAME_PADDING)
@@ -473,7 +490,7 @@ def encode_name(message: HostName, key: bytes) -> bytes:
         _HEADER.pack(EXTENDED, VERSION, message.host, message.cluster, message.dip.packed)
         + _NAME_ITEM.pack(_ITEM_NAME, units, 0, 0)
         + name
-        + _EXTENDED.pack(_ITEM_OURS, 0, 0, 0, message.boot, message.seq, 0, 0)
+        + _our_item(message.boot, message.seq, 0, 0)
         + bytes(_CODE_BYTES),
         key,
     )
@@ -490,7 +507,7 @@ def encode_maps(message: MapPart, key: bytes) -> list[bytes]:
         payloads.append(
             _signed(
                 _HEADER.pack(EXTENDED, VERSION, message.host, message.cluster, message.dip.packed)
-                + _EXTENDED.pack(_ITEM_OURS, 0, 0, 0, message.boot, message.seq, message.buckets, len(some))
+                + _our_item(message.boot, message.seq, message.buckets, len(some))
                 + b"".join(bytes((slot,)) + message.bits[slot].to_bytes(size, "little") for slot in some)
                 + bytes(_CODE_BYTES),
                 key,

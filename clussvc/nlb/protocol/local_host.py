@@ -32,6 +32,8 @@ class LocalHost:
         self.parameters = parameters
         self.host_code = host_code
         self.boot = boot
+        self.seq = 0
+        """The sequence number of this boot's last heartbeat."""
         self.team = TeamWord()
         self.rule_states = RuleStates()
         self.known_maps = KnownMaps(cluster.bucket_count)
@@ -101,6 +103,7 @@ class LocalHost:
     def drop_map(self) -> None:
         """Give up the adopted map, and continue under a new boot number."""
         self.boot += 1
+        self.seq = 0
         self._cached = None
         self._wanted = (0,) * len(self.rule_set.codes)
         self.former.remember(self.adopted)

@@ -31,7 +31,6 @@ class NlbHeartbeatSender:
         self._local = local
         self._negotiation = negotiation
         self._recorder = recorder
-        self._seq = 0
         self.rate = SendRate()
         self.packets = 0
         """The number of accepted packets that the filter last reported."""
@@ -45,8 +44,8 @@ class NlbHeartbeatSender:
         heartbeat = self.heartbeat(running=running)
         if not self.rate.is_due((running, significant_fields(heartbeat)), now_ms, running=running, period_ms=period_ms):
             return
-        self._seq += 1
-        heartbeat = replace(heartbeat, seq=self._seq)
+        local.seq += 1
+        heartbeat = replace(heartbeat, seq=local.seq)
         self._recorder.emit(SendHeartbeat(heartbeat=heartbeat, valid_until_ms=now_ms + local.deadman_ms))
         settled = running and self._negotiation.converged
         if local.rule_set.buckets > MAP_BITS and (local.adopted is not None or any(local.claims())) and not settled:
@@ -85,13 +84,14 @@ class NlbHeartbeatSender:
             weights=_row(mine.weights),
             generation=mine.generation,
             boot=local.boot,
-            seq=self._seq,
+            seq=local.seq,
             draining=local.rule_states.draining,
             agreement=agreement.value if agreement else 0,
             table_code=mine.table_code,
             buckets=buckets,
             restores_buckets=mine.restores_buckets,
             can_relay=True,
+            reads_long_seq=True,
         )
 
     def _map_part(self) -> MapPart:
@@ -102,7 +102,7 @@ class NlbHeartbeatSender:
             cluster=local.octets,
             dip=local.dip,
             boot=local.boot,
-            seq=self._seq,
+            seq=local.seq,
             buckets=local.rule_set.buckets,
             bits={(slot if slot < len(local.rules) else DEFAULT_SLOT): bits for slot, bits in enumerate(claims)},
         )

@@ -170,6 +170,8 @@ class Segment:
         self._queue: list[tuple[int, int, Callable[[], None]]] = []
         self._count = 0
         self._boots = 1_000
+        self.uptime_ms = 0
+        """The least uptime of the hosts that are added."""
 
     # --- time -------------------------------------------------------------------------------------------------------
 
@@ -194,7 +196,7 @@ class Segment:
         sim_host = SimHost(
             host=host,
             rate_ppm=random.randint(-400, 400),
-            offset_ms=random.randint(0, 10_000),
+            offset_ms=self.uptime_ms + random.randint(0, 10_000),
             machine=self._machine(host, cluster, quorum),
             quorum=quorum,
         )

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.nlb.protocol.messages import HostsOnline, NodesUp
+from tests.simulation.balancing.ageing import FIRST_AGED_SEED
 from tests.simulation.balancing.lasting import FIRST_LASTING_SEED, patterns
 from tests.simulation.balancing.mutations import MUTATIONS, detect, mutation_named
 from tests.simulation.balancing.runners import run_scenario
@@ -47,6 +48,11 @@ def test_stalls_keep_the_map_and_the_connections(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", [*range(FIRST_LASTING_SEED, FIRST_LASTING_SEED + 68, 13), 3_000_311, 3_000_539])
 def test_every_bucket_is_served_while_links_stay_broken(seed: int) -> None:
+    assert_passed(run_scenario(draw_scenario(seed)))
+
+
+@pytest.mark.parametrize("seed", range(FIRST_AGED_SEED, FIRST_AGED_SEED + 4))
+def test_hosts_outlive_their_sequence_numbers(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed)))
 
 
