@@ -16,6 +16,9 @@ SLOWEST_RATE: Final = 0.89
 be late is set to this share of the time, and then set again.
 """
 
+POLL_MS_MAX: Final = 2**31 - 1
+"""The longest timeout of poll(2), over 24 days. A property can be twice as long, so such a wait takes several calls."""
+
 
 def steady_ms() -> int:
     """Return the steady clock in milliseconds."""

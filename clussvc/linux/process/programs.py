@@ -9,6 +9,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import IO
 
+from clussvc.linux.clock import POLL_MS_MAX
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 
@@ -60,7 +61,7 @@ def communicate(
     ended = False
     try:
         while not ended and (left_s := end_s - time.monotonic()) > 0:
-            for number, _ in poller.poll(max(1, int(left_s * 1000))):
+            for number, _ in poller.poll(max(1, int(min(left_s * 1000, POLL_MS_MAX)))):
                 if number == pidfd:
                     ended = True
                 elif number in buffers:

@@ -22,6 +22,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import IO, Any, TypeAlias
 
+from clussvc.linux.clock import POLL_MS_MAX
 from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process.launch import Launch
 from clussvc.linux.process.run_as import RunAs
@@ -60,7 +61,8 @@ class ManagedProcess:
         if self.ended is None:
             poller = select.poll()
             poller.register(self.pidfd, select.POLLIN)
-            poller.poll(max(limit_ms, 0))
+            while not poller.poll(min(max(limit_ms, 0), POLL_MS_MAX)) and limit_ms > POLL_MS_MAX:
+                limit_ms -= POLL_MS_MAX
         return self.ended
 
     def send_signal(self, number: int) -> None:
