@@ -19,4 +19,6 @@ HostId = NewType("HostId", int)
 """The priority of a host in an NLB cluster, 1..32. The live host with the lowest number is the default host."""
 
 NODES_MAX = 64
+NODE_ID_MAX = 0xFFFE
+"""Heartbeats have 16 bits for a node's number, and the last value marks a note. Numbers are never reused."""
 NAME_LENGTH_MAX = 255

@@ -14,6 +14,7 @@ from clussvc.comms.key_ring import HISTORY_FILES, KeyRing
 from clussvc.global_update.updates import AddJoinToken, AdmitNode
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NODE_ID_MAX
 from clussvc.model.reports import Report
 from clussvc.ports import Clock, ClusterAccess
 from clussvc.setup.bootstrap import quorum_to_json
@@ -79,6 +80,11 @@ class JoinHandler:
         taken = node_refusal(self._access.config(), update.node_name, addresses, update.port)
         if taken:
             raise ClusterError("bad-address", f"{taken}; give the address of this machine. The token was not used")
+        if self._access.config().next_node_id > NODE_ID_MAX:
+            raise ClusterError(
+                "limit-reached",
+                f"cluster {name!r} has used all {NODE_ID_MAX} node numbers; apply its export to a new cluster",
+            )
         refusal = self._execute(update)
         if refusal is not None:
             raise ClusterError(refusal.code, refusal.message)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from contextlib import nullcontext
+from dataclasses import replace
 
 import pytest
 
@@ -11,6 +12,7 @@ from clussvc.comms.authority import Authority, new_signing_request
 from clussvc.comms.join_token import secret_sha256
 from clussvc.comms.key_ring import HISTORY_FILES, KeyRing
 from clussvc.global_update.updates import AddJoinToken
+from clussvc.model.ids import NODE_ID_MAX
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.setup.join_handler import JoinHandler
 from tests.cli.fake_access import FakeAccess
@@ -60,3 +62,14 @@ def test_a_token_is_valid_for_exactly_its_duration(wall_ms: int, after_ms: int, 
 
     assert ("certificate" in reply) == admitted, reply
     assert admitted or "expired" in reply["error"]
+
+
+def test_no_node_gets_a_number_that_heartbeats_cannot_carry(monkeypatch: pytest.MonkeyPatch) -> None:
+    access = FakeAccess()
+    config = replace(access.config(), next_node_id=NODE_ID_MAX + 1)
+    monkeypatch.setattr(access, "config", lambda: config)
+    handler = JoinHandler(access=access, keys=lambda: nullcontext(KeyRing(config.cluster, {})), clock=Clocks(MADE_MS))
+    node = {"node": "NEW", "addresses": ["192.0.2.77"], "port": 3343, "admin_port": 0, "level": LEVEL_MAX}
+    reply = json.loads(handler.answer(json.dumps({"token": "t1", "secret": "s", **node}).encode()))
+
+    assert reply["code"] == "limit-reached"
