@@ -75,6 +75,9 @@ STALLS_FROM = 40_000_000
 AUTO_FROM = 50_000_000
 """From this seed on, the cluster is created with the timing profile ``auto``, whose lease changes during the run."""
 
+AGED_FROM = 60_000_000
+"""From this seed on, counters and clocks start just below their limits. Half the runs use ``auto``."""
+
 UNAIDED_RECOVERY_MS = 90_000
 """After all faults and outages end, every group must recover unaided within this time (ten times for ``wan``)."""
 
@@ -174,7 +177,8 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
     drawn_nodes = rng.choices([1, 2, 3, 4, 5, 6, 7, 8, 9], [4, 12, 64, 8, 9, 1, 1, 0.5, 0.5])[0]
     drawn_log = rng.choices(["raft", "ordered"], [2, 3])[0]
     timing = rng.choices([LAN, LOOPBACK, FAST, WAN], [70, 12, 3, 15])[0]
-    timing = auto_timing(AUTO_START_MS) if seed >= AUTO_FROM else timing
+    if AUTO_FROM <= seed < AGED_FROM or (seed >= AGED_FROM and seed % 4 < 2):
+        timing = auto_timing(AUTO_START_MS)
     if rng.random() < 0.003:
         # Traffic grows with the square of the size, so large clusters use the slow profile.
         drawn_log, drawn_nodes, timing = "ordered", rng.choice([12, 16, 20]), WAN
@@ -260,6 +264,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         fencing=True,
         restarts=True,
         types=scenario.types,
+        aged=scenario.seed >= AGED_FROM,
         newest=scenario.tie_fencing
         or scenario.copies
         or scenario.constraints

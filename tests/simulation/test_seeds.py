@@ -16,6 +16,7 @@ import pytest
 from clussvc.model.settings import WAN
 from tests.simulation.faults.steps import DISK_KINDS, HEALTH_KINDS, KINDS, OUTAGE_KINDS, WITNESS_KINDS, Step
 from tests.simulation.run import (
+    AGED_FROM,
     AUTO_FROM,
     FENCED_FROM,
     OUTAGES_FROM,
@@ -84,6 +85,11 @@ def assert_passed(result: RunResult) -> None:
 @pytest.mark.parametrize("seed", sorted({*SEEDS, *REGRESSION_SEEDS, *FENCED_SEEDS, *PARALLEL_SEEDS, *OUTAGE_SEEDS}))
 def test_random_scenario_passes(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed)))
+
+
+@pytest.mark.parametrize(("number", "log"), [(1, "raft"), (2, "disk-leases"), (3, "witness")])
+def test_scenario_passes_while_counters_and_clocks_reach_their_limits(number: int, log: str) -> None:
+    assert_passed(run_scenario(draw_scenario(AGED_FROM + number, nodes=3 if log == "raft" else 2, log=log)))
 
 
 @pytest.mark.parametrize("log", ["disk-reservations", "disk-leases"])

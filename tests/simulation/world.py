@@ -95,6 +95,7 @@ from clussvc.model.states import NodePhase, ResourceState
 from clussvc.quorum.witness import QueryWitness
 from tests.simulation.checker import InvariantChecker
 from tests.simulation.components import older_release
+from tests.simulation.components.ageing import Ageing
 from tests.simulation.components.health import HealthWatchers
 from tests.simulation.components.heartbeats import SimHeartbeats
 from tests.simulation.components.local_disk import Disk
@@ -170,8 +171,10 @@ class World:
         newest: bool = False,
         networks: int = 1,
         types: tuple = (),
+        aged: bool = False,
     ) -> None:
         self._types = types
+        self._ageing = Ageing(seed) if aged else None
         self.random = random.Random(seed)
         self.level = LEVEL_MAX if newest or types or seed % 3 else 0
         """The functional level. Every third seed uses level 0, as in a cluster created by an older release."""
@@ -267,6 +270,8 @@ class World:
                 lambda: self.scheduler.now_us,
             ),
         )
+        if self._ageing is not None:
+            self._ageing.age(machine)
         return machine
 
     def _create_cluster_directly(self, log: OrderedLog) -> None:
@@ -480,6 +485,8 @@ class World:
         )
         if restart_state is not None:
             machine.core.resume(restart_state)
+        if self._ageing is not None and restart_state is None:
+            sent = self._ageing.heartbeats_sent(self.timing)
         machine.heartbeats = self._make_heartbeats(machine, sent)
         if machine.id in self.older:
             older_release.downgrade(machine)

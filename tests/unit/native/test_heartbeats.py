@@ -84,8 +84,12 @@ steps = st.one_of(
 def test_the_c_core_matches_the_reference(script: list[tuple[str, int, int, bool]], phases: list[int]) -> None:
     """Sent bytes and received fields are equal, whatever is lost, duplicated, delayed or corrupted."""
     others = {node: tuple(peer for peer in (1, 2, 3) if peer != node) for node in (1, 2, 3)}
-    natives = {node: heartbeats(node, boot=node, peers=others[node], level=LEVELS[node], sent=SENT[node]) for node in others}
-    twins = {node: ReferenceHeartbeats(node=node, boot=node, key=KEY, level=LEVELS[node], seq=SENT[node]) for node in others}
+    natives = {
+        node: heartbeats(node, boot=node, peers=others[node], level=LEVELS[node], sent=SENT[node]) for node in others
+    }
+    twins = {
+        node: ReferenceHeartbeats(node=node, boot=node, key=KEY, level=LEVELS[node], seq=SENT[node]) for node in others
+    }
     for node, twin in twins.items():
         twin.set_peers(others[node], 0)
     said: list[bytes] = []
