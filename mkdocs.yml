@@ -187,6 +187,7 @@ nav:
           - decisions/README.md
           - decisions/membership.md
           - decisions/heartbeats.md
+          - decisions/counters.md
           - decisions/timing-profiles.md
           - decisions/partial-faults.md
           - decisions/suspension.md
