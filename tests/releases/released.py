@@ -25,7 +25,12 @@ class Release(NamedTuple):
     level: int
 
 
-RELEASES = (Release("0.1.0", "fab5760", 0), Release("0.2.0", "9b6ec63", 1), Release("0.3.0", "6322860a", 2))
+RELEASES = (
+    Release("0.1.0", "fab5760", 0),
+    Release("0.2.0", "9b6ec63", 1),
+    Release("0.3.0", "6322860a", 2),
+    Release("0.4.0", "45f84a33", 3),
+)
 LONG_PROFILE = "wan"
 """The only timing profile with a long lease that every release knows."""
 

@@ -13,13 +13,14 @@ from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Reso
 from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
 from clussvc.model.resources.resource_type import PROPERTY_TRAITS, TYPE_TRAITS
+from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.tags import tag_of
 from clussvc.resources.monitor.protocol import Ping, Pong
 from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
 from tests.unit.formats.layout import lines_of, log_lines
 
 HERE = Path(__file__).parent
-RELEASED_LEVELS = (0, 1, 2)
+RELEASED_LEVELS = (0, 1, 2, 3)
 RELEASED_PROTOCOLS = ("1",)
 PLACES = {
     "Config": Config,
@@ -62,7 +63,7 @@ def is_declared_newer(line, level):
 @pytest.mark.parametrize("level", RELEASED_LEVELS)
 def test_a_released_level_accepts_what_its_release_did(level):
     pinned = set((HERE / f"level-{level}.txt").read_text().splitlines())
-    today = {line for line in log_lines(tag_of, level) if not TRAIT.match(line)}
+    today = {line for line in log_lines(tag_of, level) if level >= TRAITS_LEVEL or not TRAIT.match(line)}
     # A field that a later release already has is no longer excused by being in LATER_FIELDS: that release writes it.
     released_fields = {line.partition(": ")[0] for line in pinned}
 
@@ -72,9 +73,24 @@ def test_a_released_level_accepts_what_its_release_did(level):
         for line in map(_with_origin, sorted(today - pinned))
         if not is_declared_newer(line, level) or (line.startswith("Config") and _is_inside(line, released_fields))
     ]
-    assert new == [], (
-        f"Nodes at level {level} would ignore or refuse this, and diverge. Give a property level={LEVEL_MAX}, and list"
-        f" an update, a field or a value with format {FORMAT_OF_LEVEL[-1]} in clussvc/global_update/format_versions.py."
+    assert new == [], f"Nodes at level {level} would ignore or refuse this, and diverge. {how_to_add()}"
+
+
+def test_nothing_is_added_while_the_newest_level_is_released():
+    """Without a level to put it in, a new field or property would be written although it is declared as a later one."""
+    if LEVEL_MAX in RELEASED_LEVELS:
+        pinned = set((HERE / f"level-{LEVEL_MAX}.txt").read_text().splitlines())
+
+        assert sorted(log_lines(tag_of, level=99) - pinned) == [], how_to_add()
+
+
+def how_to_add():
+    level = RELEASED_LEVELS[-1] + 1
+    version = FORMAT_OF_LEVEL[level - 1] + 1
+    opening = f"Open level {level} first: see 'Add a functional level' in CONTRIBUTING.md. " * (level > LEVEL_MAX)
+    return (
+        f"{opening}Give a property level={level}, and list an update, a field or a value with format {version} in"
+        " clussvc/global_update/format_versions.py."
     )
 
 
