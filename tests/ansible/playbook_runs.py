@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.model.levels import LEVEL_MAX
 from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.ansible.control_machine import RELEASE_DIRECTORY, ControlMachine
 from tests.releases.released import RELEASES, released
@@ -167,8 +168,8 @@ def test_package_is_installed_from_a_repository(control):
 
 
 def test_previous_release_is_upgraded():
-    """This test has its own lab, which starts with the code of the previous release."""
-    previous = RELEASES[-1]
+    """This test has its own lab, which starts with the code of the last release that has a lower level."""
+    previous = [release for release in RELEASES if release.level < LEVEL_MAX][-1]
     with control_machine(3) as control:
         package = control.package(previous.version, released(previous.commit))
         for node in sorted(THREE):

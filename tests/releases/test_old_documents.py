@@ -37,6 +37,17 @@ API_MODULES = (
 )
 """The documented classes and functions of these modules are public, with all their methods and arguments."""
 
+NOT_COMMAND_LINES = {
+    # Inline code that only names the option.
+    "cluster restype /check",
+    # The command reference of 0.4.0 leaves out the first word of 'cluster nlb ...'.
+    "nlb drain FARM [NODE]",
+    "nlb rules FARM",
+    "nlb start FARM [NODE]",
+    "nlb status [FARM]",
+    "nlb stop FARM [NODE]",
+}
+
 TITLES = {
     "script": "store.py",
     "type": "marker_file.py",
@@ -82,7 +93,7 @@ def test_commands_parse_and_name_existing_types_and_properties(old):
         "clussvc": lambda words: service_parser().parse_args(expand_flags(words) if words[0] == "run" else words),
     }
     lines = {checks.SHELL_SYNTAX.split(line)[0] for line in command_lines(old) if line.partition(" ")[0] in check_of}
-    lines.discard("cluster restype /check")  # Inline code that only names the option.
+    lines -= NOT_COMMAND_LINES
     failures = []
     for line in sorted(lines):
         program, *words = shlex.split(line)

@@ -87,7 +87,11 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
             cluster.command("group", name, "/delete", on=asked)
             asked.release = before
         if replaced is lab[2]:
-            assert f"supports only level {release.level}" in lab[2].cluster("/upgrade").stderr
+            upgrade = lab[2].cluster("/upgrade")
+            if release.level < LEVEL_MAX:
+                assert f"supports only level {release.level}" in upgrade.stderr
+            else:
+                assert "already" in upgrade.stdout, upgrade
             report = lab[2].cluster("--output=json", "validate").stdout
             unchecked = re.search(f"{lab[3].name}: The host was not checked: .*runs an earlier release", report)
             assert bool(unchecked) == (release.level < 2), report

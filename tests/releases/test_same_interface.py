@@ -36,16 +36,18 @@ COMMANDS_SINCE_0_3_0 = {
 CORRECTED_EXIT_CODES = {
     "0.2.0": CORRECTED_SINCE_0_2_0 | CORRECTED_SINCE_0_3_0,
     "0.3.0": CORRECTED_SINCE_0_3_0 | COMMANDS_SINCE_0_3_0,
+    "0.4.0": {},
 }
 
-CHANGED_OUTPUT = (
+VERSION_OUTPUT = r"cluster /ver(sion)? --output json \| \.(level|level_max|version) = "
+CHANGED_SINCE_0_3_0 = (
     # Notes, not rows. They suggest the Linux-style command now.
     "Note: The cluster has two votes",
     "Note: The agent will .* check that with",
     r"cluster restype.* \| .* General ",  # The class is "Unknown" again, as in 0.2.0.
-    r"cluster /ver(sion)? --output json \| \.(level|level_max|version) = ",
 )
-"""Patterns of the table rows and JSON values of release 0.3.0 that are meant to differ."""
+CHANGED_OUTPUT = {"0.3.0": (VERSION_OUTPUT, *CHANGED_SINCE_0_3_0), "0.4.0": (VERSION_OUTPUT,)}
+"""Patterns of the table rows and JSON values of each release that are meant to differ."""
 
 
 def replay(release, scenarios):
@@ -86,11 +88,11 @@ def test_commands_keep_their_exit_codes(old_and_new, release):
     assert changed == CORRECTED_EXIT_CODES[release.version]
 
 
-@pytest.mark.parametrize("release", [RELEASES[2]], ids=["0.3.0"], indirect=True)
+@pytest.mark.parametrize("release", RELEASES[2:], ids=lambda release: release.version, indirect=True)
 @pytest.mark.parametrize("part", ["tables", "values", "types"])
-def test_tables_and_json_are_those_of_0_3_0(old_and_new, part):
+def test_tables_and_json_are_those_of_the_release(old_and_new, release, part):
     """Compare the rows of cluster.exe tables, the values in JSON output, and the types in the answers of Pyro5."""
     old, new = (set(each[part]) for each in old_and_new)
 
     assert len(old) > 300
-    assert [] == [line for line in sorted(old - new) if not re.search("|".join(CHANGED_OUTPUT), line)]
+    assert [] == [line for line in sorted(old - new) if not re.search("|".join(CHANGED_OUTPUT[release.version]), line)]

@@ -183,7 +183,7 @@ def is_listed(release, line, old):
 def test_accepted_lines_keep_their_meaning(release, accepted):
     # The action follows from the options, and the name of a default action is internal.
     changed = [line for line, old, new in accepted if new and new | {"action": old["action"]} != old]
-    if release.version != "0.3.0":
+    if release in RELEASES[:2]:
         # In 0.3.0, which made it an object, this word already turned the one before it into the name of a cluster.
         changed = [line for line in changed if line[2:3] != ["mirror"]]
 

@@ -40,9 +40,10 @@ for line in sys.stdin:
 """
 OLD_TYPES = """
 import json
-from clussvc.codec import to_plain
+from clussvc import codec
 from clussvc.resources.types.catalogue import built_in_declarations
-print(json.dumps(to_plain(built_in_declarations())))
+stored = getattr(codec, "without_unused_traits", tuple)  # Releases before 0.4.0 have no traits.
+print(json.dumps(codec.to_plain(stored(built_in_declarations()))))
 """
 
 
