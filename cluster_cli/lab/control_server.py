@@ -13,7 +13,7 @@ import re
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -71,19 +71,19 @@ class ControlServer:
             case "down":
                 self.down = True
             case "status":
-                machines = map(self._status, (*self._lab.nodes, *self._lab.servers))
+                machines = map(self._status, self._lab.machines)
                 return {"text": "\n".join((*machines, *self._lab.partial_faults()))}
             case "on":
-                client = words[0].casefold() == "client"
-                return {"words": self._lab.enter_client() if client else self._node(words[0]).enter()}
+                return {"words": self._node(words[0]).enter()}
             case "systemctl":
                 return self._systemctl(self._node(words[0]), words[1:])
             case "start":
                 _start(self._node(words[0]), *words[1:])
             case "split":
                 assert not self._split_off, "the network is already split; run 'join' first"
-                self._split_off = [self._node(word) for word in words]
-                self._lab.split(*self._split_off)
+                nodes = [self._node(word) for word in words]
+                self._lab.split(*nodes)
+                self._split_off = nodes
             case "join":
                 assert self._split_off, "the network is not split"
                 self._lab.unsplit(*(node for node in self._split_off if node.up))
@@ -99,7 +99,7 @@ class ControlServer:
                 with hiccups.paused(self._lab, [node for node in self._nodes(words[0]) if node.up]):
                     time.sleep(float(words[1]))
             case "cut" | "mute" | "heal":
-                for node in self._nodes(words[0]):
+                for node in self._targets(action, words[0]):
                     getattr(node, action)(self._network(*words[1:]))
             case "drop":
                 self._drop(*words)
@@ -107,7 +107,7 @@ class ControlServer:
                 for node in self._nodes(words[0]):
                     node.slow_disk(int(words[1]))
             case _:
-                for node in self._nodes(words[0]):
+                for node in self._targets(action, words[0]):
                     self._machine_actions()[action](node)
         return None
 
@@ -146,20 +146,33 @@ class ControlServer:
 
     def _status(self, node: Node) -> str:
         state = "off" if not node.up else "on, service running" if node.service() else "on, service stopped"
-        if node.up and node in self._lab.servers:
+        if node.up and node not in self._lab.nodes:
             state = "on"
         return f"{node.name}  {', '.join(node.network_addresses)}  {state}"
 
+    def _targets(self, action: str, word: str) -> Iterator[Node]:
+        """Yield the named machine, or those nodes of a set to which the action applies when their turn comes."""
+        nodes = self._node_set(word)
+        if nodes is None:
+            yield self._node(word)
+        else:
+            yield from (node for node in nodes if _applies(action, node))
+
     def _nodes(self, word: str) -> list[Node]:
+        nodes = self._node_set(word)
+        return [self._node(word)] if nodes is None else nodes
+
+    def _node_set(self, word: str) -> list[Node] | None:
+        """Return the nodes that ``all`` or a site stands for, or None for any other word."""
         if isinstance(self._lab, RoutedLab) and (site := re.fullmatch(r"site(\d+)", word.casefold())):
             return self._lab.nodes_of(int(site[1]))
-        return self._lab.nodes if word.casefold() == "all" else [self._node(word)]
+        return self._lab.nodes if word.casefold() == "all" else None
 
     def _node(self, word: str) -> Node:
         if isinstance(self._lab, RoutedLab) and word.upper() == self._lab.router.name:
             return self._lab.router
-        machines = (*self._lab.nodes, *self._lab.servers)
-        found = [node for node in machines if word.upper() in (node.name, str(node.number))]
+        machines = self._lab.machines
+        found = [node for node in machines if word.upper() in (node.name.upper(), str(node.number))]
         assert found, f"there is no machine {word!r}; there are {', '.join(node.name for node in machines)}"
         return found[0]
 
@@ -183,6 +196,18 @@ class ControlServer:
         if node.service() is None and (verb in ("start", "restart") or (verb == "enable" and now)):
             _start(node)
         return None
+
+
+def _applies(action: str, node: Node) -> bool:
+    """Return whether the machine is in a state in which the action has an effect."""
+    match action:
+        case "boot":
+            return not node.up
+        case "stop" | "kill":
+            return node.service() is not None
+        case "heal":
+            return True  # Dropped packets and a slow disk outlast a crash.
+    return node.up
 
 
 def _start(node: Node, *switches: str) -> None:

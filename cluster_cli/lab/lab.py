@@ -49,7 +49,8 @@ OTHER_NETWORK_6: Final = "fd77:78:"
 """Prefix of the second network if it uses IPv6."""
 PREFIX: Final = 24
 PREFIX_6: Final = 64
-CLIENT_ADDRESS: Final = f"{NETWORK}.100"
+CLIENT_NUMBER: Final = 90
+CLIENT_ADDRESS: Final = f"{NETWORK}.{10 + CLIENT_NUMBER}"
 CLIENT_PORT: Final = "pc"
 VIP: Final = f"{NETWORK}.200"
 START_TIMEOUT_S: Final = 20.0
@@ -189,7 +190,7 @@ class Node:
     starter: ClassVar[Callable[..., StartedProcess] | None] = None
     """Optional function that starts the ``clussvc`` program. The tests set one that uses less CPU time."""
 
-    def __init__(self, lab: Lab, number: int, subnet: str = NETWORK) -> None:
+    def __init__(self, lab: Lab, number: int, subnet: str = NETWORK, directory_name: str = "") -> None:
         self._lab = lab
         self.number = number
         self.name = f"NODE{number}"
@@ -199,7 +200,7 @@ class Node:
         """The machine's address on each network."""
         self.configured_addresses = self.network_addresses[::-1] if lab.ipv6 else self.network_addresses
         """The addresses in the order of the node configuration file, IPv6 first."""
-        self.directory = lab.directory / f"n{number}"
+        self.directory = lab.directory / (directory_name or f"n{number}")
         self.directory.mkdir(parents=True, exist_ok=True)
         self.config = self.directory / "node.toml"
         self.data = self.directory / "data"
@@ -228,6 +229,8 @@ class Node:
         return (f"p{self.number}", f"q{self.number}")[: len(self.network_addresses)]
 
     def _on(self, network: int | None) -> tuple[str, ...]:
+        if network is not None and network >= len(self.ports):
+            raise LabError(f"{self.name} is not on network {network + 1}")
         return self.ports if network is None else (self.ports[network],)
 
     # --- the machine ------------------------------------------------------------------------------------------------
@@ -483,6 +486,26 @@ class Node:
         self._services.clear()
 
 
+class Client(Node):
+    """The machine from which the cluster's services are used. It is only on the first network."""
+
+    def __init__(self, lab: Lab) -> None:
+        super().__init__(lab, CLIENT_NUMBER, directory_name="client")
+        self.name = "client"
+        self.network_addresses = self.configured_addresses = (self.address,)
+
+    @property
+    def ports(self) -> tuple[str, ...]:
+        return (CLIENT_PORT,)
+
+    @property
+    def network(self) -> Holder:
+        """The holder of its network namespace."""
+        self._assert_up()
+        assert self.holder is not None
+        return self.holder
+
+
 Endpoint = Node | Literal["client", "any"]
 """One end of a faulty link. ``any`` is every other machine, including the client."""
 
@@ -540,7 +563,7 @@ class Lab:
         own_files: bool = False,
         slow_disks: bool = False,
     ) -> None:
-        """With ``ipv6``, the second network uses IPv6. With ``own_files``, each node has a private /etc and /var.
+        """With ``ipv6``, the second network uses IPv6. With ``own_files``, each machine has a private /etc and /var.
         ``slow_disks`` enables ``Node.slow_disk``, and needs a C compiler.
         """
         if missing := missing_programs():
@@ -558,23 +581,25 @@ class Lab:
         self.nodes: list[Node] = []
         self.servers: list[Node] = []
         """Further machines that are never cluster nodes, such as a domain controller."""
-        self.client_wrapper: tuple[str, ...] = ()
-        """A command prefix for everything that ``enter_client`` runs."""
+        self.client = Client(self)
         self._holders: list[Holder] = []
         try:
             self._switch = self.add_machine("switch")
-            self._client = self.add_machine("client")
             self.switch_ip("link set lo up")
             for bridge in self.bridges:
                 self.add_bridge(bridge)
-            self.plug(CLIENT_PORT, self._client, address=CLIENT_ADDRESS, mac="02:77:00:00:00:ff")
             self.nodes = [Node(self, number, self._subnet_of(number)) for number in range(1, nodes + 1)]
             self._prepare_files()
-            for node in self.nodes:
-                node.boot()
+            for machine in (self.client, *self.nodes):
+                machine.boot()
         except BaseException:
             self.close()
             raise
+
+    @property
+    def machines(self) -> list[Node]:
+        """The nodes, the servers and the client."""
+        return [*self.nodes, *self.servers, self.client]
 
     @property
     def bridges(self) -> list[str]:
@@ -605,8 +630,10 @@ class Lab:
             return
         if private := private_dirs.hidden_by_overlay(self.directory):
             raise LabError(f"the lab's directory cannot be in {private}, which is private to each machine; use /tmp")
+        hosts = {node.name: node.address for node in self.nodes}
         for node in self.nodes:
-            private_dirs.prepare(node.directory, node.name, {each.name: each.address for each in self.nodes})
+            private_dirs.prepare(node.directory, node.name, hosts)
+        private_dirs.prepare(self.client.directory, self.client.name, hosts | {self.client.name: self.client.address})
 
     def __enter__(self) -> Lab:
         return self
@@ -632,13 +659,17 @@ class Lab:
         machine: Holder | None = None,
     ) -> Probe:
         """Start a probe on a machine from ``add_machine``, or by default on the client."""
-        probe = Probe(self, address, port, rate_hz, limit_ms, machine or self._client)
+        probe = Probe(self, address, port, rate_hz, limit_ms, machine or self.client.network)
         self._probes.append(probe)
         return probe
 
     def enter_client(self, *words: str) -> list[str]:
-        """Return the command line that runs a command on the client machine."""
-        return self._client.enter(*self.client_wrapper, *words)
+        """Return the command line that runs a command on the client machine.
+
+        Without ``own_files``, the command enters only its network. It then keeps the caller's working directory, and
+        gets the caller's signals.
+        """
+        return self.client.enter(*words) if self.own_files else self.client.network.enter(*words)
 
     def plug(self, port: str, holder: Holder, *, address: str, mac: str, network: int = 0) -> None:
         """Connect a machine to the switch, with the same MAC address at every boot."""
@@ -682,7 +713,7 @@ class Lab:
 
     def client_ip(self, *lines: str) -> None:
         """Run ip(8) commands on the client."""
-        self.holder_ip(self._client, *lines)
+        self.node_ip(self.client, *lines)
 
     def node_ip(self, node: Node, *lines: str) -> None:
         """Run ip(8) commands on a node."""
@@ -693,6 +724,8 @@ class Lab:
         """Partition the network: move these nodes to a separate bridge, away from the others and the client. All links
         stay up.
         """
+        for node in nodes:
+            node._assert_up()
         self.add_bridge("split")
         self.switch_ip(*(f"link set {node.port} master split" for node in nodes))
 
@@ -761,7 +794,7 @@ class Lab:
         """Shut the lab down. Raises LabError if any of its processes remains."""
         for probe in self._probes:
             probe.stop()
-        for node in (*self.nodes, *self.servers):
+        for node in self.machines:
             if node.holder is not None:
                 node.holder.stop()
                 node._forget_services()

@@ -126,7 +126,7 @@ def _parser() -> argparse.ArgumentParser:
     slow.add_argument("words", nargs=1, type=_number("a number of milliseconds", slow_disks.DELAY_MS_MAX), metavar="MS")
     stall = actions.add_parser("stall", help="make the switch forward nothing for a while; all links stay up")
     pause = actions.add_parser("pause", help="pause a machine for a while, as a hypervisor does")
-    pause.add_argument("machine", help="NODE1, 1, or all")
+    pause.add_argument("machine", help="NODE1, 1, site1, or all")
     for action in (stall, pause):
         action.add_argument("words", nargs=1, type=_seconds, metavar="SECONDS")
     actions.add_parser("split", help="separate these machines from the others").add_argument("words", nargs="+")

@@ -7,6 +7,7 @@ import re
 import shlex
 import subprocess
 import sys
+import uuid
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,81 @@ def test_machines_have_their_own_files_and_can_be_crashed_and_disconnected(lab):
     assert "is not empty" in lab("up", status=1)
 
 
+def assert_client_is_a_machine(lab):
+    """It has its own processes, name and files, and shares only /srv/shared with the nodes."""
+    name = f"lab-test-{uuid.uuid4().hex}"
+    paths = [f"/{directory}/{name}" for directory in ("etc", "var", "srv", "mnt", "home", "usr/local", "run")]
+    try:
+        lab(f"on client touch {' '.join(paths)} /srv/shared/{name}")
+        assert [] == [path for path in paths if Path(path).exists()]
+    finally:
+        for path in paths:
+            Path(path).unlink(missing_ok=True)
+    assert lab(f"on 1 'ls {' '.join(paths)} /srv/shared/{name} 2>/dev/null'", status=2) == f"/srv/shared/{name}\n"
+    lab(f"on client ls {' '.join(paths)}")
+    assert lab("on client 'hostname; cat /etc/hostname'").split() == ["client", "client"]
+    assert "node_init.py\0client" in lab("on client cat /proc/1/cmdline")
+    assert "NODE1" in lab("on client getent hosts NODE1")
+
+
+def test_the_client_is_a_machine_like_the_others(lab):
+    assert_client_is_a_machine(lab)
+
+    lab("on client touch /home/kept /run/lost")
+    lab("crash client")
+    assert "client is switched off" in lab("on client true", status=1)
+    lab("boot client")
+    lab("on client 'test -e /home/kept && ! test -e /run/lost'")
+    assert "refused" in lab("on client ': </dev/tcp/10.77.0.11/9'", status=1)
+
+
+def states(lab):
+    return [line.split("  ")[-1] for line in lab("status").splitlines() if line.startswith("NODE")]
+
+
+def test_an_action_on_all_nodes_skips_those_to_which_it_does_not_apply(lab):
+    lab("on 2 'cluster ONE /create /ipaddr:10.77.0.12 /quorum:majority /profile:loopback'")
+    for action in ("stop", "kill"):
+        lab("start 2")
+        lab(f"{action} all")
+        eventually(lambda: states(lab) == ["on, service stopped"] * 2, "no service runs")
+
+    lab("crash 1")
+    for action in ("stop all", "kill all", "freeze all", "thaw all", "pause all 0.1", "mute all", "cut all"):
+        lab(action)
+    assert "NO-CARRIER" in lab("on 2 ip link show eth0")
+    lab("crash all")
+    assert states(lab) == ["off", "off"]
+    lab("boot 1")
+    lab("boot all")
+    assert states(lab) == ["on, service stopped"] * 2
+
+
+def test_an_action_on_one_machine_fails_if_it_does_not_apply(lab):
+    assert "NODE1 is already running" in lab("boot 1", status=1)
+    assert "not running on NODE1" in lab("stop 1", status=1)
+    lab("crash 1")
+    for action in ("crash 1", "cut 1", "split 1"):
+        assert "NODE1 is switched off" in lab(action, status=1)
+    lab("split 2")
+
+
+def test_a_lab_with_sites_has_the_same_client_and_skips_within_a_site(directory):
+    lab = lab_in(sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(directory / "sites"))
+    lab("up --sites 2,1")
+    try:
+        assert_client_is_a_machine(lab)
+        assert "refused" in lab("on client ': </dev/tcp/10.77.2.13/9'", status=1)
+        lab("crash 1")
+        lab("crash site1")
+        assert states(lab) == ["off", "off", "on, service stopped"]
+        lab("boot 1")
+        lab("boot site1")
+        assert states(lab) == ["on, service stopped"] * 3
+    finally:
+        lab("down")
+
+
 def test_a_slow_disk_delays_the_syncs_of_one_machine_until_it_is_healed(lab):
     sync = "env -i timeout {} sync /etc/hostname"
     lab("slow-disk 2 60000")
@@ -107,6 +183,7 @@ def test_the_kept_demo_accepts_lab_commands():
             lab = lab_in(program)
             assert lab("on 2 'hostname; ls /etc/clussvc'").split()[:2] == ["NODE2", "node.toml"]
             assert "WEB" in lab("on 3 cluster group")
+            assert_client_is_a_machine(lab)
             lab("down")
             assert demo.wait(60) == 0
         finally:

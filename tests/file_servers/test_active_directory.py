@@ -10,7 +10,7 @@ import pytest
 from cluster_cli.lab.lab import Lab, eventually
 from tests.file_servers.joined_server import WAIT_S, JoinedServer
 from tests.lab.cluster import Cluster
-from tests.lab.domain_controller import BRANCH, PASSWORD, USERS, DomainController
+from tests.lab.domain_controller import BRANCH, PASSWORD, TICKETS, USERS, DomainController
 
 OUTAGE = "new logins of domain users may fail"
 
@@ -142,7 +142,7 @@ def test_an_outage_of_the_domain_only_degrades_the_group(server, dc, fault):
     server.ok("resource", "set", share, "Security=@AD\\Domain Users,grant,C,@AD\\staff,deny,F")
     server.kinit("anna")
     eventually(lambda: "ACCESS_DENIED" in server.smb("ls"), "staff is denied", timeout_s=WAIT_S)
-    server.client('cp "${KRB5CCNAME#FILE:}" "${KRB5CCNAME#FILE:}.anna"')
+    server.client(f"cp {TICKETS} {TICKETS}.anna")
     server.kinit("vera")
     assert server.smb("mkdir before") == "ok"
     server.ok("file-server", "chown", server.name, "AD\\auditors", "data", "--mode", "770")
@@ -158,7 +158,7 @@ def test_an_outage_of_the_domain_only_degrades_the_group(server, dc, fault):
     eventually(lambda: server.smb("pwd") == "ok", "a ticket is enough", timeout_s=WAIT_S)
     assert server.smb("mkdir during") == "ok"
     assert owner_of(server, "during") == owner_of(server, "before")
-    server.client('mv "${KRB5CCNAME#FILE:}.anna" "${KRB5CCNAME#FILE:}"')
+    server.client(f"mv {TICKETS}.anna {TICKETS}")
     assert "ACCESS_DENIED" in server.smb("ls")
     assert "no domain controller" in server.refused("file-server", "status", server.name)
 

@@ -161,8 +161,8 @@ class Runner:
         if machine not in self._shells:
             words = ["bash", "--norc"] if machine == "host" else [*LAB, "on", machine, "bash", "--norc"]
             self._shells[machine] = Shell(words, self._directory, self._environment())
-            if machine in ("host", "client"):
-                # These two see this computer's files, so keep them away from a cluster service that may run here.
+            if machine == "host":
+                # It sees this computer's files, so keep it away from a cluster service that may run here.
                 self._shells[machine].run(f"export CLUSSVC_SOCKET={self._directory}/none", "")
             elif self._preload:
                 server = shlex.join([sys.executable, "-P", str(FILES.with_name("preloaded_cli.py"))])

@@ -70,6 +70,9 @@ class Domain:
 AD: Final = Domain(realm="AD.EXAMPLE.COM", workgroup="AD", controller="DC1", host_number=53)
 BRANCH: Final = Domain(realm="BRANCH.EXAMPLE.ORG", workgroup="BRANCH", controller="DC2", host_number=54)
 
+TICKETS: Final = "/var/krb5cc"
+"""The ticket cache of the lab's client."""
+
 _SMB_CONF: Final = """[global]
     netbios name = {domain.controller}
     realm = {domain.realm}
@@ -172,24 +175,17 @@ class DomainController(Node):
     def serve_lab(self) -> None:
         """Make this the DNS server of the lab's nodes, also after a reboot, and of its client.
 
-        The client also gets a krb5.conf for the realm, an empty smb.conf, and a ticket cache in the lab's directory.
+        The client also gets a krb5.conf for the realm with a ticket cache of its own, and a minimal smb.conf.
         """
-        for node in self._lab.nodes:
-            if node.up:
-                words = node.enter("sh", "-c", "rm -f /etc/resolv.conf && cat >/etc/resolv.conf")
-                subprocess.run(words, input=self._resolv_conf, text=True, check=True, timeout=TIMEOUT_S)
-        files = self._lab.directory / "client"
-        (files / "etc/samba").mkdir(parents=True, exist_ok=True)
-        (files / "etc/resolv.conf").write_text(self._resolv_conf)
-        (files / "etc/krb5.conf").write_text(_KRB5_CONF.format(domain=self.domain))
-        (files / "etc/samba/smb.conf").write_text(
-            f"[global]\nworkgroup = {self.domain.workgroup}\nrealm = {self.domain.realm}\n"
-        )
-        script = (
-            f"mount -n -t overlay overlay -o lowerdir={shlex.quote(str(files))}/etc:/etc /etc && {_EMPTY_DIRECTORIES}"
-            f' && KRB5CCNAME=FILE:{shlex.quote(str(files))}/tickets exec "$@"'
-        )
-        self._lab.client_wrapper = ("unshare", "--mount", "--propagation=private", "sh", "-c", script, "sh")
+        client = self._lab.client
+        for machine in (*self._lab.nodes, client):
+            if machine.up:
+                _write_file(machine, "/etc/resolv.conf", self._resolv_conf)
+        # MIT Kerberos and Samba's Heimdal have different names for this setting. The default is in the shared /tmp.
+        cache = "".join(f"    {name} = FILE:{TICKETS}\n" for name in ("default_ccache_name", "default_cc_name"))
+        _write_file(client, "/etc/krb5.conf", _KRB5_CONF.format(domain=self.domain) + cache)
+        samba = f"[global]\nworkgroup = {self.domain.workgroup}\nrealm = {self.domain.realm}\n"
+        _write_file(client, "/etc/samba/smb.conf", samba)
 
     def check(self, *words: str) -> str:
         """Run a command on the controller and return its output. It must succeed."""
@@ -229,6 +225,12 @@ class DomainController(Node):
 _EMPTY_DIRECTORIES: Final = (
     "for each in /run /var/lib/samba /var/cache/samba /var/log/samba; do mount -n -t tmpfs tmpfs $each || exit; done"
 )
+
+
+def _write_file(machine: Node, path: str, text: str) -> None:
+    """Replace a file on a machine. It may be a link into /run, as /etc/resolv.conf often is."""
+    words = machine.enter("sh", "-ec", 'mkdir -p "${0%/*}"; rm -f "$0"; cat >"$0"', path)
+    subprocess.run(words, input=text, text=True, check=True, timeout=TIMEOUT_S)
 
 
 def provisioned(domain: Domain) -> Path:

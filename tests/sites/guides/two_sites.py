@@ -2,8 +2,6 @@
 
 from tests.guides.catalog import Guide, new_lab, run
 
-# The client shares its files and processes with this computer.
-_START = 'data=$(mktemp -d) && { clussvc witness --data "$data" & witness=$!; }'
 _SET = "echo 'CREDENTIAL' | cluster quorum set-witness witness://10.77.0.100 --credential-file -"
 
 GUIDES = (
@@ -11,10 +9,9 @@ GUIDES = (
         page="how-to/two-sites.md",
         needs=("wirefilter", "curl", "psql", "/usr/lib/postgresql", "/usr/bin/python3"),
         setup=new_lab("--sites 2,2 --round-trip 50 --cluster vm")
-        + run("client", _START)
-        + run("client wait", 'test -e "$data/server.pem"')
-        + run("client 'save=CREDENTIAL:(\\S+)'", 'clussvc witness add sites --data "$data" 2>/dev/null')
+        + run("client", "clussvc witness &")
+        + run("client wait", "test -e /var/lib/clussvc-witness/server.pem")
+        + run("client 'save=CREDENTIAL:(\\S+)'", "clussvc witness add sites 2>/dev/null")
         + run("NODE1 wait", _SET),
-        cleanup=run("client", 'kill $witness && wait $witness; rm -r "$data"'),
     ),
 )
