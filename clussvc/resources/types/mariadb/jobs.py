@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import errno
-import os
+import pwd
 import re
-import shutil
+import stat
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any, Final
 
 from clussvc.plugin.jobs import ClusterError, Job, job
+from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.server import existing, programs
-from clussvc.resources.types.mariadb.server.layout import Layout, size_of, sync_path
+from clussvc.resources.types.mariadb.server.layout import Layout, free_bytes, size_of, sync_path
 
 ORIGIN: Final = "adopted-from"
 """The file in Folder that names the former data directory."""
@@ -23,18 +23,17 @@ MOVING: Final = "moving"
 @job()
 def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> dict[str, Any]:
     """Examine the existing server. Return problems, warnings, and the properties of its replica."""
-    source = Path(data)
+    source = GuardedPath(data)
     if not (source / "mysql").is_dir():
         raise ClusterError("no-data", f"{data} holds no database. Name the server's data directory with --data")
-    if config and not Path(config).is_file():
+    if config and not GuardedPath(config).is_file():
         raise ClusterError("bad-argument", f"{config} does not exist. Name the server's option file with --config")
     values = {**given, "User": source.owner()}
     layout = Layout.of(values)
-    defaults = [f"--defaults-file={config}"] if config else []
-    options = existing.parse_options(
-        job.run([layout.program("my_print_defaults"), *defaults, "--mysqld"]).output.split("\n")
-    )
-    built_in = job.run([layout.program("mariadbd"), "--no-defaults", "--help", "--verbose"]).output
+    if layout.user == "root":
+        raise ClusterError("not-ready", f"{source} belongs to root. Give it to the server's user")
+    options = _read_options(job, layout, config)
+    built_in = job.run([layout.program("mariadbd"), "--no-defaults", "--help", "--verbose"], user=layout.user).output
     if "collation_server" not in options and (
         default := re.search(r"^character-set-server +(\w+)", built_in, re.MULTILINE)
     ):
@@ -57,9 +56,17 @@ def check_source(job: Job, data: str, config: str, given: Mapping[str, Any]) -> 
     }
 
 
-def _location_problems(source: Path, layout: Layout) -> list[str]:
-    if layout.user == "root":
-        return [f"{source} belongs to root. Give it to the server's user"]
+def _read_options(job: Job, layout: Layout, config: str) -> dict[str, str]:
+    """Read the options as the server's user, who may be able to include any file in them."""
+    defaults = [f"--defaults-file={config}"] if config else []
+    done = job.run([layout.program("my_print_defaults"), *defaults, "--mysqld"], user=layout.user)
+    if done.status:
+        problem = f"the user {layout.user} cannot read the server's options: {done.output[:300]}"
+        raise ClusterError("bad-argument", f"{problem}. Correct the files, or their permissions")
+    return existing.parse_options(done.output.split("\n"))
+
+
+def _location_problems(source: GuardedPath, layout: Layout) -> list[str]:
     if source.resolve().is_relative_to(layout.folder.resolve()):
         return [f"{layout.folder} contains {source}. Give --folder with a new directory"]
     if _mount_of(layout.folder) != _mount_of(source):
@@ -67,9 +74,9 @@ def _location_problems(source: Path, layout: Layout) -> list[str]:
     return []
 
 
-def _mount_of(path: Path) -> Path:
+def _mount_of(path: GuardedPath) -> GuardedPath:
     real = path.resolve()
-    return next(parent for parent in (real, *real.parents) if os.path.ismount(parent))
+    return next(parent for parent in (real, *real.parents) if parent.is_mount())
 
 
 @job()
@@ -79,7 +86,7 @@ def check_node(job: Job, values: Mapping[str, Any], size: int, has_port: bool) -
     problems = programs.installation_problems(layout) + ([] if has_port else programs.port_problems(layout))
     if any(layout.data.glob("*")) or (layout.folder / MOVING).exists():
         problems.append(f"{layout.folder} holds data. Move them away, or give --folder with a new directory")
-    free = shutil.disk_usage(_mount_of(layout.folder)).free
+    free = free_bytes(_mount_of(layout.folder))
     if free < size:
         problems.append(f"the database needs {size >> 20} MiB, but {layout.folder} has {free >> 20} MiB. Free some")
     return problems
@@ -88,7 +95,7 @@ def check_node(job: Job, values: Mapping[str, Any], size: int, has_port: bool) -
 @job(exclusive=True)
 def move_in(job: Job, data: str) -> None:
     """Move the data into the replica's directory."""
-    layout, source = Layout.of(job.values), Path(data)
+    layout, source = Layout.of(job.values), GuardedPath(data)
     if layout.has_data:
         return
     _require_stopped(source)
@@ -129,46 +136,57 @@ def move_out(job: Job) -> None:
     (layout.folder / ORIGIN).unlink()
 
 
-def _origin(layout: Layout) -> Path | None:
+def _origin(layout: Layout) -> GuardedPath | None:
     record = layout.folder / ORIGIN
-    return Path(record.read_text(encoding="utf-8")) if record.exists() else None
+    if not record.exists():
+        return None
+    origin = GuardedPath(record.read_text(encoding="utf-8"))
+    origin.require_controlled_by(layout.user)  # The user can edit the record.
+    return origin
 
 
-def _require_stopped(data: Path) -> None:
+def _require_stopped(data: GuardedPath) -> None:
     if (process := programs.server_on(data)) is not None:
         raise ClusterError("already-running", f"a server (process {process}) is running on {data}. Stop it")
 
 
-def _contents(directory: Path, layout: Layout) -> list[Path]:
+def _contents(directory: GuardedPath, layout: Layout) -> list[GuardedPath]:
     """Return the entries of a data directory. It may be a mount point that also holds Folder."""
     folder = layout.folder.resolve()
     entries = (path for path in directory.iterdir() if path.name != "lost+found")
     return sorted(path for path in entries if not folder.is_relative_to(path.resolve()))
 
 
-def _move_contents(source: Path, target: Path, layout: Layout) -> None:
+def _move_contents(source: GuardedPath, target: GuardedPath, layout: Layout) -> None:
     for path in _contents(source, layout):
         if not _rename(path, target / path.name):
-            (target / path.name).mkdir(exist_ok=True)
-            shutil.copymode(path, target / path.name)
-            os.chown(target / path.name, path.stat().st_uid, path.stat().st_gid)
-            _move_contents(path, target / path.name, layout)
-            path.rmdir()
+            _merge(path, target / path.name, layout)
     sync_path(target)
     sync_path(source)
 
 
-def _rename(path: Path, new: Path) -> bool:
+def _merge(directory: GuardedPath, new: GuardedPath, layout: Layout) -> None:
+    """Move the entries of a directory singly. It must be the user's, or the move would reveal them."""
+    status = directory.lstat()
+    if status.st_uid != pwd.getpwnam(layout.user).pw_uid:
+        raise ClusterError("data-unusable", f"{directory} does not belong to {layout.user}. Move it away")
+    new.mkdir(stat.S_IMODE(status.st_mode), exist_ok=True)
+    new.give_to(layout.user, str(status.st_gid))
+    _move_contents(directory, new, layout)
+    directory.rmdir()
+
+
+def _rename(path: GuardedPath, new: GuardedPath) -> bool:
     """Return False for a directory whose entries must be moved singly, as on overlayfs, or after half of that."""
     is_directory = path.is_dir() and not path.is_symlink()
-    if os.path.lexists(new):
+    if new.exists(follow_symlinks=False):
         if is_directory and new.is_dir() and not new.is_symlink():
             return False
         raise ClusterError("data-exists", f"{new} exists already. Move it away")
     try:
         path.rename(new)
     except OSError as error:
-        if error.errno != errno.EXDEV or not is_directory or os.path.ismount(path):
+        if error.errno != errno.EXDEV or not is_directory or path.is_mount():
             raise
         return False
     return True

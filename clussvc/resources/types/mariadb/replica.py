@@ -10,9 +10,9 @@ import contextlib
 import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from pathlib import Path
 from typing import ClassVar, Final
 
+from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.replication import NODE_PROPERTIES, CommitRule, Observation, Primary, ReplicaType
 from clussvc.plugin.types import (
     Capability,
@@ -164,7 +164,7 @@ class MariaDBReplica(ReplicaType):
         return [*super().claims(values), *data, f"node port:{peer_port_of(values)}"]
 
     @classmethod
-    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path:
+    def data_directory(cls, values: Mapping[str, PropertyValue]) -> GuardedPath:
         """Return the subdirectory data of Folder."""
         return Layout.of(values).data
 
@@ -173,11 +173,15 @@ class MariaDBReplica(ReplicaType):
         """Check the programs, the user, the directory and the ports."""
         layout = Layout.of(values)
         problems = programs.installation_problems(layout)
-        if (layout.folder / "ibdata1").exists():
+        try:
+            is_data_directory, has_started = (layout.folder / "ibdata1").exists(), layout.run.exists()
+        except UnsafePathError as refusal:
+            return [*problems, str(refusal)]
+        if is_data_directory:
             problems.append(f"{layout.folder} is a data directory itself; take it over with 'cluster mariadb adopt'")
         if programs.server_on(layout.data) is None:
             # The second port is also taken while this resource waits for its data.
-            problems += programs.port_problems(layout, with_peer_port=not layout.run.exists())
+            problems += programs.port_problems(layout, with_peer_port=not has_started)
         return problems
 
     @classmethod

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import contextlib
 import os
+import pwd
 import select
-import shutil
 import signal
+import stat
 import threading
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Final
 
 from clussvc import masking
+from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import ClusterError, Process, Resource
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.server.gtid import History
-from clussvc.resources.types.mariadb.server.layout import FREE_BYTES_MIN, Layout, size_of
+from clussvc.resources.types.mariadb.server.layout import FREE_BYTES_MIN, Layout, free_bytes, size_of
 from clussvc.resources.types.mariadb.server.process import CLONED_HISTORY, NO_LIMIT_MS, Server
 
 CHUNK_BYTES: Final = 1 << 20
@@ -45,7 +46,7 @@ class Donor:
         try:
             data = server.layout.data
             logs = [*data.glob("binlog.*"), *data.glob("relaylog.*")]
-            channel.send({"bytes": size_of(data) - sum(path.stat().st_size for path in logs)})
+            channel.send({"bytes": size_of(data) - sum(path.lstat().st_size for path in logs)})
             channel.receive()
             self._stream(server, channel)
         finally:
@@ -92,10 +93,10 @@ def _copy_output(pipe: int, process: Process, channel: Channel) -> None:
 
 def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Callable[[str], None]) -> None:
     """Build a complete data directory in ``layout.incoming``. Raises ClusterError and OSError."""
-    shutil.rmtree(layout.incoming, ignore_errors=True)
+    layout.incoming.remove_tree(ignore_errors=True)
     channel.send({"request": "clone"})
     needed = int(_answer(channel)["bytes"])
-    free = shutil.disk_usage(layout.folder).free
+    free = free_bytes(layout.folder)
     if free < needed + 2 * FREE_BYTES_MIN:
         raise ClusterError(
             "disk-full", f"a clone needs {needed >> 20} MiB, but {layout.folder} has {free >> 20} MiB; free some space"
@@ -114,9 +115,9 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
         if done.status:
             raise ClusterError("clone-failed", f"mariadb-backup --prepare failed: {masking.tail(done.output, 300)}")
         layout.write(layout.incoming / CLONED_HISTORY, history)
-        resource.run(["sync", "--file-system", str(layout.incoming)], limit_ms=NO_LIMIT_MS)
+        resource.run(["sync", "--file-system", str(layout.incoming)], user=layout.user, limit_ms=NO_LIMIT_MS)
     except BaseException:
-        shutil.rmtree(layout.incoming, ignore_errors=True)
+        layout.incoming.remove_tree(ignore_errors=True)
         raise
 
 
@@ -157,14 +158,19 @@ def _is_ready(pipe: int, event: int, timeout_ms: int) -> bool:
 
 
 @contextlib.contextmanager
-def _pipe(layout: Layout, name: str) -> Iterator[tuple[Path, int]]:
+def _pipe(layout: Layout, name: str) -> Iterator[tuple[GuardedPath, int]]:
     """Yield a named pipe for a child process, and a non-blocking descriptor for both of its ends."""
     path = layout.folder / name
     path.unlink(missing_ok=True)
-    os.mkfifo(path, 0o600)
-    layout.give(path)
-    pipe = os.open(path, os.O_RDWR | os.O_NONBLOCK)
+    with layout.folder.pinned(os.W_OK) as folder:
+        os.mkfifo(f"{folder}/{name}", 0o600)  # unguarded: the directory is pinned
+        # unguarded: the directory is pinned, and no link in it is followed
+        pipe = os.open(f"{folder}/{name}", os.O_RDWR | os.O_NONBLOCK | os.O_NOFOLLOW)
     try:
+        status = os.fstat(pipe)
+        if not stat.S_ISFIFO(status.st_mode) or status.st_nlink != 1:
+            raise UnsafePathError(f"{path} was replaced by another file. Check who else writes to {layout.folder}")
+        os.fchown(pipe, pwd.getpwnam(layout.user).pw_uid, -1)
         yield path, pipe
     finally:
         os.close(pipe)

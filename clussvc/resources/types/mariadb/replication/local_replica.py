@@ -5,10 +5,12 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import replace
 from enum import Enum, auto
-from typing import Final
+from typing import Final, TypeVar
 
+from clussvc.plugin.paths import UnsafePathError
 from clussvc.plugin.replication import CommitRule, is_in_sync, new_label, set_aside
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.replication import clone
@@ -26,6 +28,7 @@ READERS_WAIT_S: Final = 1.0
 CLONE_RETRY_S: Final = (2.0, 10.0, 60.0, 300.0)
 REBUILDS_MAX: Final = 3
 """Automatic rebuilds in one run of the resource. Each keeps a set of data."""
+_Result = TypeVar("_Result")
 
 
 class Recovery(Enum):
@@ -60,15 +63,28 @@ class LocalReplica:
 
     def start(self) -> None:
         """Get data if there are none, and start the server as a replica."""
-        resource = self._resource
-        resource.wait_until(self._get_data, limit_ms=NO_LIMIT_MS, every_ms=50)
-        resource.clear_warning("clone")
-        resource.wait_until(self._has_space, limit_ms=NO_LIMIT_MS)
+        self._wait_until(self._get_data)
+        self._resource.clear_warning("clone")
+        self._wait_until(self._has_space)
         deadline_s = time.monotonic() + ELECTION_WAIT_S
-        recovery = resource.wait_until(lambda: self._choose_recovery(deadline_s), limit_ms=NO_LIMIT_MS, every_ms=50)
+        recovery = self._wait_until(lambda: self._choose_recovery(deadline_s))
         self._start_server(truncate=recovery is Recovery.TRUNCATE)
         self.follower.start()
         self.is_restarting = False
+
+    def _wait_until(self, condition: Callable[[], _Result]) -> _Result:
+        """Wait without a limit. Errors are tried again, except for a refused path, which needs an administrator."""
+
+        def attempt() -> _Result | UnsafePathError:
+            try:
+                return condition()
+            except UnsafePathError as refusal:
+                return refusal
+
+        result = self._resource.wait_until(attempt, limit_ms=NO_LIMIT_MS, every_ms=50)
+        if isinstance(result, UnsafePathError):
+            raise result
+        return result
 
     def stop(self) -> Server | None:
         """Stop the threads, and return the server if one was started."""
@@ -293,7 +309,10 @@ class LocalReplica:
         source, self.source = self.source, None
         if source is not None:
             source.close()
-        self.layout.primary_mark.unlink(missing_ok=True)
+        try:
+            self.layout.primary_mark.unlink(missing_ok=True)
+        except OSError as error:  # The writes have ended. With the mark, the next start recovers as after a crash.
+            self._resource.log_warning(f"{self.layout.primary_mark} cannot be removed: {error}")
         self.follower.is_primary = False
 
     def _serve(self, channel: Channel) -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
+from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.server.gtid import History
 
 Place = tuple[str, int]
@@ -54,7 +54,7 @@ class BinlogMeter:
     It reads the files, because SHOW MASTER STATUS blocks while commits wait for a replica.
     """
 
-    def __init__(self, data: Path) -> None:
+    def __init__(self, data: GuardedPath) -> None:
         self._data = data
         self._starts: dict[str, int] = {}
         self._newest = ""
@@ -63,7 +63,7 @@ class BinlogMeter:
     def written(self) -> int:
         """Return the end of the newest binary log."""
         for line in (self._data / "binlog.index").read_text(encoding="utf-8").split():
-            name = Path(line).name
+            name = line.rpartition("/")[2]
             if name not in self._starts:
                 self._measure()
                 self._starts[name], self._newest = self._written, name

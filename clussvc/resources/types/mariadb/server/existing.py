@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from pathlib import Path
 from typing import Final
 
+from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.server import settings
 
 _SILENTLY_DROPPED: Final = ("basedir", "datadir", "socket", "pid_file", "user", "port", "server_id", "log_error")
@@ -42,7 +42,7 @@ def import_options(options: Mapping[str, str]) -> tuple[list[str], list[str]]:
     return kept, warnings
 
 
-def problems(data: Path, options: Mapping[str, str], installed: str) -> Iterator[str]:
+def problems(data: GuardedPath, options: Mapping[str, str], installed: str) -> Iterator[str]:
     """Yield why the server cannot be adopted. ``installed`` is the series of the programs, such as 10.11."""
     if (data / "mysql.ibd").exists() or not (data / "aria_log_control").exists():
         yield f"{data} is from MySQL or Percona Server, which are not supported. Migrate it to MariaDB with a dump"

@@ -6,8 +6,9 @@ import contextlib
 import os
 import threading
 import time
-from pathlib import Path
 from typing import Final
+
+from clussvc.plugin.paths import GuardedPath
 
 PROBE_INTERVAL_S: Final = 2.0
 STALL_TIMEOUT_S: Final = 20.0
@@ -17,7 +18,7 @@ _SYSTEM_DATABASES: Final = ("mysql", "sys", "performance_schema")
 class WriteProbe:
     """Detects a disk that has stopped completing writes. Each write runs in a thread, which may never return."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: GuardedPath) -> None:
         self._path = path
         self._thread: threading.Thread | None = None
         self._started_s = 0.0
@@ -38,13 +39,18 @@ class WriteProbe:
         return False
 
     def _write(self) -> None:
-        with contextlib.suppress(OSError), open(os.open(self._path, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
-            os.pwrite(file.fileno(), b"\n", 0)
-            os.fdatasync(file.fileno())
+        with contextlib.suppress(OSError):
+            descriptor = self._path.open_descriptor(os.O_WRONLY | os.O_CREAT, 0o600)
+            with open(descriptor, "wb"):
+                os.pwrite(descriptor, b"\n", 0)
+                os.fdatasync(descriptor)
 
 
-def nontransactional_tables(data: Path) -> list[str]:
+def nontransactional_tables(data: GuardedPath) -> list[str]:
     """Return the users' MyISAM and Aria tables, by the names of their files."""
-    databases = [path for path in data.iterdir() if path.is_dir() and path.name not in _SYSTEM_DATABASES]
-    files = (path for database in databases for path in database.glob("*.M[YA]D"))
+    files: list[GuardedPath] = []
+    for database in data.iterdir():
+        with contextlib.suppress(OSError):  # The server cannot use what a refused link leads to.
+            if database.name not in _SYSTEM_DATABASES and database.is_dir():
+                files += database.glob("*.M[YA]D")
     return sorted(f"{path.parent.name}.{path.stem}" for path in files if not path.name.startswith("#sql"))

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import hmac
 import os
-import pwd
 import shutil
+import stat
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Final
 
+from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import PropertyValue
 
 DEFAULT_PORT: Final = 3306
@@ -29,9 +30,9 @@ def peer_port_of(values: Mapping[str, PropertyValue]) -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Layout:
-    """The directory belongs to the cluster's user. The server can write only to its subdirectories."""
+    """The server's user owns the subdirectories. It can also control the directory itself, as after an adoption."""
 
-    folder: Path
+    folder: GuardedPath
     port: int
     peer_port: int
     user: str
@@ -44,7 +45,7 @@ class Layout:
         """Read the properties of a replica resource."""
         settings = values.get("Settings") or ()
         return cls(
-            folder=Path(str(values.get("Folder") or "")),
+            folder=GuardedPath(str(values.get("Folder") or "")),
             port=int(str(values.get("Port") or DEFAULT_PORT)),
             peer_port=peer_port_of(values),
             user=str(values.get("User") or "mysql"),
@@ -54,42 +55,42 @@ class Layout:
         )
 
     @property
-    def data(self) -> Path:
+    def data(self) -> GuardedPath:
         """The data directory, with the binary logs and relay logs."""
         return self.folder / "data"
 
     @property
-    def incoming(self) -> Path:
+    def incoming(self) -> GuardedPath:
         """Where a new data directory is built. It holds nothing of value until it is renamed."""
         return self.folder / "incoming"
 
     @property
-    def run(self) -> Path:
+    def run(self) -> GuardedPath:
         """The directory of the socket."""
         return self.folder / "run"
 
     @property
-    def socket(self) -> Path:
+    def socket(self) -> GuardedPath:
         """The server's Unix socket."""
         return self.run / "mariadb.sock"
 
     @property
-    def config(self) -> Path:
+    def config(self) -> GuardedPath:
         """The generated option file."""
         return self.folder / "my.cnf"
 
     @property
-    def primary_mark(self) -> Path:
+    def primary_mark(self) -> GuardedPath:
         """Exists while the server is the primary, and after it has crashed as such."""
         return self.folder / "was-primary"
 
     @property
-    def reset_mark(self) -> Path:
+    def reset_mark(self) -> GuardedPath:
         """Exists if the history of the data was erased, so that their GTIDs must not be compared with others."""
         return self.data / "clussvc-reset"
 
     @property
-    def forced_mark(self) -> Path:
+    def forced_mark(self) -> GuardedPath:
         """Exists if the last promotion on this node was forced."""
         return self.folder / "was-forced"
 
@@ -101,7 +102,7 @@ class Layout:
     @property
     def is_full(self) -> bool:
         """Whether the disk is too full for the server to work."""
-        return shutil.disk_usage(self.data if self.data.exists() else self.folder).free < FREE_BYTES_MIN
+        return free_bytes(self.data if self.data.exists() else self.folder) < FREE_BYTES_MIN
 
     def program(self, name: str) -> str:
         """Return the path of one of MariaDB's programs, or its name if it is not installed."""
@@ -116,54 +117,61 @@ class Layout:
         return f"Aa1-Bb2-{digest[:24]}"
 
     def prepare(self) -> None:
-        """Create the directories that the server needs besides its data."""
+        """Create the directories that the server needs besides its data. Raises UnsafePathError."""
         for directory in (*reversed(self.folder.parents), self.folder):
             if not directory.is_dir():
                 directory.mkdir(exist_ok=True)
                 directory.chmod(0o755)
         self.make_directory(self.run, 0o755)
+        if self.data.exists(follow_symlinks=False):
+            self._require_data_directory()
 
-    def make_directory(self, path: Path, mode: int = 0o700) -> None:
+    def _require_data_directory(self) -> None:
+        """Refuse what has replaced the data directory, so that it does not pass for a node without data."""
+        with contextlib.suppress(FileNotFoundError), self.data.pinned(os.W_OK):
+            if self.data.is_dir():
+                return
+        raise UnsafePathError(f"{self.data} is not a directory, nor a link to one. Restore it, or remove it")
+
+    def make_directory(self, path: GuardedPath, mode: int = 0o700) -> None:
         """Create a directory that belongs to the server's user."""
-        path.mkdir(exist_ok=True)
+        path.mkdir(mode, exist_ok=True)
+        path.give_to(self.user)
         path.chmod(mode)
-        self.give(path)
 
-    def give(self, path: Path) -> None:
-        """Make the server's user the owner."""
-        account = pwd.getpwnam(self.user)
-        os.chown(path, account.pw_uid, account.pw_gid, follow_symlinks=False)
-
-    def write(self, path: Path, text: str) -> None:
+    def write(self, path: GuardedPath, text: str) -> None:
         """Replace a file durably with one that only the server's user can read. An equal file needs no disk space."""
-        if path.is_file() and not path.is_symlink() and path.read_text(encoding="utf-8") == text:
-            return
+        content = text.encode()
+        with contextlib.suppress(OSError):
+            if not path.is_symlink() and path.read_bytes() == content:
+                return
         draft = self.folder / "draft"
-        with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o600), "wb") as file:
-            file.write(text.encode())
+        draft.remove_tree()
+        descriptor = draft.open_descriptor(os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, user=self.user)
+        with open(descriptor, "wb") as file:
+            file.write(content)
             file.flush()
             os.fsync(file.fileno())
-        self.give(draft)
-        shutil.move(draft, path)
+        draft.replace(path)
         sync_path(path.parent)
 
 
-def sync_path(path: Path) -> None:
-    """Flush a file or directory to disk."""
-    descriptor = os.open(path, os.O_RDONLY)
+def sync_path(directory: GuardedPath) -> None:
+    """Flush the entries of a directory to disk."""
+    with directory.pinned() as pinned:
+        descriptor = os.open(pinned, os.O_RDONLY | os.O_DIRECTORY)  # unguarded: it is pinned
     try:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
 
 
-def size_of(directory: Path) -> int:
+def free_bytes(path: GuardedPath) -> int:
+    """Return the space that the server's user can still use on the file system."""
+    space = path.statvfs()
+    return space.f_bavail * space.f_frsize
+
+
+def size_of(directory: GuardedPath) -> int:
     """Return the bytes in the files below a directory."""
-    total = 0
-    for parent, _, names in os.walk(directory):
-        for name in names:
-            try:
-                total += os.lstat(os.path.join(parent, name)).st_size
-            except FileNotFoundError:
-                continue
-    return total
+    return sum(status.st_size for _, status in directory.descendants() if not stat.S_ISDIR(status.st_mode))

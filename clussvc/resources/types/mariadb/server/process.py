@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import secrets
-import shutil
 import signal
 import threading
 from collections.abc import Callable
@@ -39,7 +38,7 @@ def write_files(layout: Layout) -> None:
 
 def create_database(resource: Resource, layout: Layout) -> None:
     """Create an empty database. An interruption leaves no data directory."""
-    shutil.rmtree(layout.incoming, ignore_errors=True)
+    layout.incoming.remove_tree(ignore_errors=True)
     layout.make_directory(layout.incoming)
     wanted = settings.wanted(layout)
     options = [f"--{name}={wanted[name]}" for name in settings.FIXED_AT_CREATION if name in wanted]
@@ -65,9 +64,9 @@ class Server:
         self.layout = layout
         """Replaced when the properties are reloaded."""
         self.id = _FIRST_SERVER_ID + secrets.randbelow((1 << 31) - _FIRST_SERVER_ID)
-        self.control = Session(layout.socket, self._password)
+        self.control = Session(layout.socket, self._password, owner=layout.user)
         """For changes, which may have to wait."""
-        self.probe = Session(layout.socket, self._password)
+        self.probe = Session(layout.socket, self._password, owner=layout.user)
         """For reports and health checks."""
         self.accounts = Accounts(self.control)
         self._options = settings.wanted(layout)

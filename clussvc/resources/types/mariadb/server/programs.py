@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+import pwd
 import re
 import subprocess
 from pathlib import Path
 from typing import Final
 
+from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import missing, package_hint
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import driver_problems
@@ -18,6 +20,7 @@ PACKAGES: Final = {
     "mariadb-backup": "mariadb-backup",
     "mbstream": "mariadb-backup",
 }
+VERSION_TIMEOUT_S: Final = 30
 _OLDEST: Final = {(10, 11): 9, (11, 0): 99, (11, 1): 6, (11, 2): 5, (11, 3): 99, (11, 4): 3, (11, 5): 2}
 """The first release of each series in which ``--init-rpl-role`` decides whether a recovery truncates the binary log."""
 
@@ -36,18 +39,45 @@ def version_problem(version: str) -> str:
 def installation_problems(layout: Layout) -> list[str]:
     """Return a sentence for each program, library or user that is missing or unsuitable."""
     server = layout.program("mariadbd")
-    if not os.path.isfile(server) and os.path.isfile(other := layout.program("mysqld")):
+    if not _is_installed(server) and _is_installed(other := layout.program("mysqld")):
         server = other
-    if os.path.isfile(server):
-        done = subprocess.run([server, "--no-defaults", "--version"], capture_output=True, text=True, check=False)
-        if problem := version_problem(done.stdout.partition("Ver ")[2] or done.stderr):
-            return [problem]
-    absent = {package: name for name, package in reversed(PACKAGES.items()) if not os.path.isfile(layout.program(name))}
+    lacks_user = missing(users=[layout.user])
+    if _is_installed(server) and not lacks_user and (problem := _server_problem(server, layout.user)):
+        return [problem]
+    absent = {package: name for name, package in reversed(PACKAGES.items()) if not _is_installed(layout.program(name))}
     problems = [
         f"there is no program {name} on this node; install the package {package_hint(package)}"
         for package, name in absent.items()
     ]
-    return [*problems, *missing(users=[layout.user]), *driver_problems()]
+    return [*problems, *lacks_user, *driver_problems()]
+
+
+def _is_installed(program: str) -> bool:
+    return os.path.isfile(program)  # unguarded: only the user runs it, and nothing is read
+
+
+def _server_problem(server: str, user: str) -> str:
+    """Query the version as the server's user, who may own ProgramFolder."""
+    account = pwd.getpwnam(user)
+    is_root = os.geteuid() == 0
+    try:
+        done = subprocess.run(
+            [server, "--no-defaults", "--version"],
+            cwd="/",
+            env={"PATH": os.environ.get("PATH", os.defpath)},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            errors="replace",
+            timeout=VERSION_TIMEOUT_S,
+            start_new_session=True,
+            user=account.pw_uid if is_root else None,
+            group=account.pw_gid if is_root else None,
+            extra_groups=os.getgrouplist(account.pw_name, account.pw_gid) if is_root else None,
+            check=False,
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return f"the user {user} cannot run {server} ({error}); check its permissions and ProgramFolder"
+    return version_problem(done.stdout.partition("Ver ")[2] or done.stderr)
 
 
 def port_problems(layout: Layout, *, with_peer_port: bool = True) -> list[str]:
@@ -61,11 +91,16 @@ def port_problems(layout: Layout, *, with_peer_port: bool = True) -> list[str]:
     return problems + [f"{problem}; choose another PeerPort" for problem in taken]
 
 
-def server_on(data: Path) -> int | None:
+def server_on(data: GuardedPath) -> int | None:
     """Return the process id of a server that uses this data directory, which is its working directory."""
+    try:
+        directory = data.stat()
+    except OSError:
+        return None
     for process in Path("/proc").glob("[0-9]*"):
         try:
-            if (process / "comm").read_text().strip() in ("mariadbd", "mysqld") and (process / "cwd").samefile(data):
+            is_server = (process / "comm").read_text(errors="replace").strip() in ("mariadbd", "mysqld")
+            if is_server and os.path.samestat((process / "cwd").stat(), directory):
                 return int(process.name)
         except OSError:
             continue

@@ -10,9 +10,9 @@ import os
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
+from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.server.gtid import Gtid, History
 
 _MAGIC: Final = b"\xfebin"
@@ -37,7 +37,7 @@ class Backlog:
     end: History
 
 
-def find_backlog(data: Path, applied: History) -> Backlog | None:
+def find_backlog(data: GuardedPath, applied: History) -> Backlog | None:
     """Return the complete transactions in the relay logs that ``applied`` lacks, if there are any."""
     start: tuple[str, int] | None = None
     last: dict[int, Gtid] = {}
@@ -51,7 +51,7 @@ def find_backlog(data: Path, applied: History) -> Backlog | None:
     return Backlog(file=start[0], offset=start[1], end=History.parse(*map(str, last.values())))
 
 
-def _transactions(data: Path) -> Iterator[tuple[Gtid, str, int]]:
+def _transactions(data: GuardedPath) -> Iterator[tuple[Gtid, str, int]]:
     """Yield each complete transaction with its start. One may span several files."""
     current: tuple[Gtid, str, int] | None = None
     is_standalone = False
@@ -72,7 +72,7 @@ def _ends_transaction(kind: int, body: bytes, *, is_standalone: bool) -> bool:
     return kind in (_XID, _XA_PREPARE)
 
 
-def _events(path: Path) -> Iterator[tuple[int, int, int, bytes]]:
+def _events(path: GuardedPath) -> Iterator[tuple[int, int, int, bytes]]:
     """Yield the offset, type, server id and first bytes of each event, up to one that a crash has cut off."""
     with path.open("rb") as file:
         size = os.fstat(file.fileno()).st_size

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import pwd
 import threading
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any, Final
 
+from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import ClusterError
 
 ADMIN: Final = "clussvc"
@@ -49,8 +51,10 @@ def driver_problems() -> list[str]:
 class Session:
     """A connection that stays open, so that it also works while the server is full. Thread-safe."""
 
-    def __init__(self, socket: Path, password: Callable[[], str], user: str = ADMIN) -> None:
+    def __init__(self, socket: GuardedPath, password: Callable[[], str], user: str = ADMIN, *, owner: str) -> None:
+        """``user`` is the account in the server, and ``owner`` the user that runs the server."""
         self._socket, self._password, self._user = socket, password, user
+        self._owner = owner
         self._connection: Any = None
         self._lock = threading.Lock()
 
@@ -94,8 +98,18 @@ class Session:
             self._disconnect()
 
     def _connect(self, pymysql: Any) -> None:
-        connection = pymysql.connect(
-            unix_socket=str(self._socket),
+        with self._socket.pinned(os.W_OK) as socket:
+            # Everybody may write to a server's socket, so its mode does not keep a link from leading to another one.
+            if os.stat(socket).st_uid != pwd.getpwnam(self._owner).pw_uid:  # unguarded: it is pinned
+                raise UnsafePathError(f"{self._socket} is not a socket of the user {self._owner}. Restart the replica")
+            connection = self._log_in(pymysql, socket)
+        for statement in SESSION_SETTINGS:
+            connection.query(statement)
+        self._connection = connection
+
+    def _log_in(self, pymysql: Any, socket: str) -> Any:
+        return pymysql.connect(
+            unix_socket=socket,
             user=self._user,
             password=self._password(),
             ssl_disabled=True,
@@ -105,9 +119,6 @@ class Session:
             write_timeout=TIMEOUT_S,
             cursorclass=pymysql.cursors.DictCursor,
         )
-        for statement in SESSION_SETTINGS:
-            connection.query(statement)
-        self._connection = connection
 
     def _disconnect(self) -> None:
         connection, self._connection = self._connection, None

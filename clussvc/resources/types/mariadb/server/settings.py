@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.types import ClusterError, Trial
 from clussvc.resources.types.mariadb.server.layout import Layout
 from clussvc.resources.types.mariadb.server.session import Session, SqlError
@@ -129,7 +130,7 @@ def conflicts(layout: Layout) -> list[str]:
 def host_problems(layout: Layout) -> list[str]:
     """Return a sentence for each setting that the parser accepts, but with which no server starts on this node."""
     chosen = parse(layout.settings)
-    absent = [path for path in chosen.get("tmpdir", "").split(":") if path and not os.path.isdir(path)]
+    absent = [path for path in chosen.get("tmpdir", "").split(":") if path and not GuardedPath(path).is_dir()]
     sentences = [f"Settings has tmpdir={path}, which is no directory; create it on every node" for path in absent]
     pool = _SIZE.fullmatch(chosen.get("innodb_buffer_pool_size", ""))
     if pool and _bytes(pool) > os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"):

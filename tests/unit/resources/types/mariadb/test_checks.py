@@ -4,11 +4,11 @@ import errno
 import getpass
 import os
 import socket
-from pathlib import Path
 
 import pytest
 
 from clussvc.plugin.jobs import Job
+from clussvc.plugin.paths import GuardedPath
 from clussvc.plugin.testing import private_imports
 from clussvc.resources.types.mariadb import jobs
 from clussvc.resources.types.mariadb.replica import MariaDBReplica
@@ -134,7 +134,7 @@ def test_data_are_adopted_from_a_file_system_that_cannot_rename_their_directorie
         os.rename(path, new)
 
     (data / "mysql/user.frm").write_text("kept")
-    monkeypatch.setattr(Path, "rename", rename_as_overlayfs)
+    monkeypatch.setattr(GuardedPath, "rename", rename_as_overlayfs)
     job = Job(values={"Folder": str(data.parent / "new"), "User": getpass.getuser()}, progress=print)
 
     jobs.move_in(job, str(data))
