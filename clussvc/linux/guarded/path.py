@@ -181,10 +181,13 @@ class GuardedPath(PosixPath):
     def read_bytes(self, *, private: bool = False) -> bytes:
         """Return the contents of a regular file of up to 64 MiB. For ``private``, see ``open_descriptor``."""
         with open(self, "rb", opener=lambda _, flags: self.open_descriptor(flags, private=private)) as file:
-            content = file.read(min(os.fstat(file.fileno()).st_size, READ_BYTES_MAX) + 1)
-            # The file may grow, and those of the kernel report no size.
-            while len(content) <= READ_BYTES_MAX and (more := file.read(len(content))):
-                content += more
+            return self._load(file)
+
+    def _load(self, file: IO[bytes]) -> bytes:
+        content = file.read(min(os.fstat(file.fileno()).st_size, READ_BYTES_MAX) + 1)
+        # The file may grow, and those of the kernel report no size.
+        while len(content) <= READ_BYTES_MAX and (more := file.read(len(content))):
+            content += more
         if len(content) > READ_BYTES_MAX:
             raise OSError(errno.EFBIG, f"the file has more than {READ_BYTES_MAX >> 20} MiB", str(self))
         return content
@@ -192,6 +195,13 @@ class GuardedPath(PosixPath):
     def read_text(self, encoding: str | None = None, errors: str | None = None, newline: str | None = None) -> str:
         """Return the text of a regular file of up to 64 MiB."""
         return io.TextIOWrapper(io.BytesIO(self.read_bytes()), encoding, errors, newline).read()
+
+    def read_for(self, user: str) -> bytes:
+        """Return the contents of a file that a user has named, provided that this user could read it."""
+        with walking(self, follow=True, chosen_by=owner_ids(user, "")[0]) as walk:
+            descriptor = _reopen(walk, os.O_RDONLY, private=False)
+        with open(descriptor, "rb") as file:
+            return self._load(file)
 
     def touch(self, mode: int = 0o666, exist_ok: bool = True, *, user: str = "") -> None:
         """Create a regular file for ``user``, or set its modification time."""

@@ -57,6 +57,13 @@ def users_link(top, name, target):
     return GuardedPath(link)
 
 
+def test_a_file_that_a_user_has_named_is_read_only_if_that_user_could(top):
+    assert b"MARK" == GuardedPath(top / "public/note").read_for(USER)
+    for name in ("public/key", "private/inner/note"):
+        with pytest.raises(UnsafePathError, match=f"was chosen by the user {USER}"):
+            GuardedPath(top / name).read_for(USER)
+
+
 def state_of(top, *names):
     paths = [path for name in names or ("public", "private") for path in (top / name, *(top / name).rglob("*"))]
     return {path: (path.lstat().st_mtime_ns, path.lstat().st_uid, path.lstat().st_mode) for path in paths}
