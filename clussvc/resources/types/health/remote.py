@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.failures import NO_RESPONSE
 from clussvc.resources.types.base import Resource
@@ -123,7 +124,8 @@ class HttpCheck(TcpCheck):
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         elif path := str(self.values["CaFile"]):
             try:
-                context.load_verify_locations(path)
+                with GuardedPath(path).open("rb") as file:
+                    context.load_verify_locations(f"/proc/self/fd/{file.fileno()}")
             except OSError as error:
                 raise OSError(f"the CaFile {path} cannot be loaded: {error.strerror}") from error
         else:

@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import shutil
 import signal
 import socket
 import time
@@ -18,7 +17,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from clussvc.linux.files import write_atomically
+from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
@@ -155,7 +155,7 @@ class MessageQueuing(ServerType):
         if not items(values, "Settings"):
             return ()
         trial.write("rabbitmq.conf", _settings(values, ["127.0.0.1"]))
-        plugins = Path(_program("rabbitmq-server")).resolve().parents[1] / "plugins"
+        plugins = GuardedPath(_program("rabbitmq-server")).resolve().parents[1] / "plugins"
         environment = {"ERL_LIBS": str(plugins), "ERL_CRASH_DUMP_SECONDS": "0", "ERL_FLAGS": NO_BUSY_WAIT}
         done = trial.run(["erl", "-noshell", "-boot", "start_clean", "-eval", CHECK], environment=environment)
         if done.status == REJECTED:
@@ -167,25 +167,23 @@ class MessageQueuing(ServerType):
     def start(self) -> None:
         """Write the configuration, and start epmd and the broker."""
         directory = data_directory(self.resource, self.text("Folder"), user=USER)
-        if shutil.disk_usage(directory).free < FREE_BYTES_MIN:  # RabbitMQ would exit silently with status 0.
+        space = directory.statvfs()
+        if space.f_bavail * space.f_frsize < FREE_BYTES_MIN:  # RabbitMQ would exit silently with status 0.
             raise ClusterError(
                 "disk-full", f"the disk of {directory} is full, and RabbitMQ cannot start: free some space"
             )
         runtime = runtime_directory(self.resource)
         runtime.chmod(0o755)
         settings = _settings(self.values, addresses(self.resource, or_local=True))
-        write_atomically(runtime / "rabbitmq.conf", settings.encode(), mode=0o600)
+        replace_file(runtime / "rabbitmq.conf", settings.encode(), mode=0o600, owner=USER)
         # Written as byte values, because rabbitmq.conf cannot express every password.
         user, password = (",".join(map(str, self.text(name).encode())) for name in ("Account", "Password"))
         first = f"[{{rabbit, [{{default_user, <<{user}>>}}, {{default_pass, <<{password}>>}}]}}].\n"
-        write_atomically(runtime / "advanced.config", first.encode(), mode=0o600)
+        replace_file(runtime / "advanced.config", first.encode(), mode=0o600, owner=USER)
         for name in ("rabbitmq.conf", "advanced.config"):
-            os.chown(runtime / name, directory.stat().st_uid, -1)
             (directory / name).unlink(missing_ok=True)  # Release 0.2.0 wrote them there.
         self._environment = _environment(directory, runtime)
-        variables = shlex.join(f"{name}={value}" for name, value in self._environment.items())
-        tool = f'#!/bin/sh\nexec env {variables} {_program("rabbitmqctl")} "$@"\n'
-        write_atomically(runtime / "rabbitmqctl", tool.encode(), mode=0o755)
+        replace_file(runtime / "rabbitmqctl", _tool(self._environment).encode(), mode=0o755)
         link_from_disk(self.resource, directory / "rabbitmqctl", runtime / "rabbitmqctl")
         self._just_started = self._may_lack_flags = True
         for program in ("epmd", _program("rabbitmq-server")):
@@ -275,6 +273,15 @@ def _settings(values: Values, where: Sequence[str]) -> str:
     """Return the text of rabbitmq.conf."""
     lines = [f"listeners.tcp.{at} = {each}:{values['Port']}" for at, each in enumerate(where, 1)]
     return "\n".join([*lines, "distribution.listener.interface = 127.0.0.1", *items(values, "Settings"), ""])
+
+
+def _tool(environment: Mapping[str, str]) -> str:
+    """Return the script rabbitmqctl. It gives up root, because the tools run files of the data directory."""
+    variables = shlex.join(f"{name}={value}" for name, value in environment.items())
+    as_user = f'setpriv --reuid {USER} --regid "$(id -g {USER})" --init-groups --reset-env env PATH="$PATH"'
+    command = shlex.quote(f'[ -r . ] || cd /; exec env {variables} {_program("rabbitmqctl")} "$@"')
+    lines = ["#!/bin/sh", f'set -- sh -c {command} rabbitmqctl "$@"', f'[ "$(id -u)" != 0 ] || exec {as_user} "$@"']
+    return "\n".join([*lines, 'exec "$@"', ""])
 
 
 def _environment(directory: Path, runtime: Path) -> dict[str, str]:

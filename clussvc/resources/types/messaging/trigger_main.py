@@ -17,10 +17,11 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Mapping
-from pathlib import Path
 from typing import Any
 
 import pika
+
+from clussvc.linux.guarded import GuardedPath
 
 LOGIN_RETRY_S = 5.0
 
@@ -41,7 +42,7 @@ def serve(settings: Mapping[str, Any]) -> None:
     channel: Any = broker.channel()
     channel.basic_qos(prefetch_count=1)
     channel.confirm_delivery()
-    Path(settings["Sign"]).write_text("")
+    GuardedPath(settings["Sign"]).write_text("")
     for delivery, properties, body in channel.consume(queue):
         variables = {
             "MESSAGE_QUEUE": queue,
@@ -68,7 +69,7 @@ def serve_once_admitted(settings: Mapping[str, Any]) -> None:
         except (pika.exceptions.ProbableAuthenticationError, pika.exceptions.ProbableAccessDeniedError) as error:
             if not settings.get("ReadsSign"):  # The monitor is of an earlier release.
                 raise
-            refusal = Path(settings["Sign"] + ".new")
+            refusal = GuardedPath(settings["Sign"] + ".new")
             refusal.write_text(str(error))
             refusal.replace(settings["Sign"])
             time.sleep(LOGIN_RETRY_S)

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Final
+
+from clussvc.linux.guarded import GuardedPath
 
 LAST_SERIES_OF_3: Final = (3, 13)
 ENABLE: Final = "run 'rabbitmqctl enable_feature_flag all' with the script in Folder"
@@ -17,7 +18,7 @@ ENABLE: Final = "run 'rabbitmqctl enable_feature_flag all' with the script in Fo
 
 def installed_series(server: str) -> str:
     """Return the release series of the program rabbitmq-server, such as 3.10; empty if it is unknown."""
-    for path in (Path(server).resolve().parents[1] / "plugins").glob("rabbit_common-*"):
+    for path in (GuardedPath(server).resolve().parents[1] / "plugins").glob("rabbit_common-*"):
         if series := re.search(r"\d+\.\d+", path.name):
             return series[0]
     return ""

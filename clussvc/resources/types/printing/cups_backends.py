@@ -25,7 +25,7 @@ def unconnected_queues(server_socket: Path) -> set[str]:
                 continue
             if environment.get(b"DEVICE_URI", b"").startswith(NETWORK_SCHEMES):
                 queue = os.fsdecode(environment.get(b"PRINTER", b""))
-                if any(os.readlink(each) in connections for each in (process / "fd").iterdir()):
+                if any(str(each.readlink()) in connections for each in (process / "fd").iterdir()):
                     connected.add(queue)
                 active.add(queue)
     return active - connected

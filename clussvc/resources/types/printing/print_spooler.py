@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.security.access_lists import mistyped_network
@@ -107,7 +108,7 @@ class PrintSpooler(ServerType):
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that CUPS is installed, that its port is free, and that AppArmor lets it use its files."""
-        denial = _denial(Path(str(values["DefaultSpoolDirectory"])), apparmor.ANY_RUNTIME_DIRECTORY)
+        denial = _denial(GuardedPath(str(values["DefaultSpoolDirectory"])), apparmor.ANY_RUNTIME_DIRECTORY)
         return [*super().ready(values), *filter(None, [denial])]
 
     @classmethod
@@ -126,6 +127,11 @@ class PrintSpooler(ServerType):
     def start(self) -> None:
         """Write the configuration and start cupsd."""
         directory = data_directory(self.resource, self.text("DefaultSpoolDirectory"), mode=0o755)
+        # cupsd itself makes TempDir and CacheDir writable for its filters.
+        for path in (directory, directory / DIRECTORIES["ServerRoot"], directory / DIRECTORIES["RequestRoot"]):
+            if exposure := GuardedPath(path).exposure():
+                problem = f"CUPS runs as root, so it cannot use {path}: {exposure}"
+                raise ClusterError("unsafe-path", f"{problem}. Let only root change it and the directories above it")
         runtime = runtime_directory(self.resource)
         if denial := _denial(directory, runtime):
             raise ClusterError("not-ready", denial)

@@ -14,13 +14,13 @@ import sys
 import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any, Final
 from urllib.parse import parse_qs
 
 import psycopg
 
 from clussvc import http_server
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.transactions.two_phase_commit import Coordinator, PartsOmitted
 
 WORKER_THREADS: Final = 32
@@ -95,7 +95,9 @@ def _respond(api: CoordinatorApi, request: http_server.Request) -> http_server.R
 
 def serve(settings: Mapping[str, Any]) -> None:
     """Serve until the process is killed, which is safe at any moment."""
-    coordinator = Coordinator(Path(settings["Log"]), settings["Databases"], timeout_s=settings["TransactionTimeout"])
+    coordinator = Coordinator(
+        GuardedPath(settings["Log"]), settings["Databases"], timeout_s=settings["TransactionTimeout"]
+    )
     api = CoordinatorApi(coordinator, settings["Token"])
     family = socket.AF_INET6 if ":" in settings["Address"] else socket.AF_INET
     listener = socket.create_server((settings["Address"], settings["Port"]), family=family, backlog=1_024)

@@ -54,6 +54,7 @@ class Coordinator:
         self._timeout_s = timeout_s
         self._lock = threading.Lock()
         self._unreachable: set[str] = set()
+        # unguarded: the resource starts this process only if nobody but root can change the log's directory
         self._log = sqlite3.connect(log, isolation_level=None, check_same_thread=False)
         self._log.executescript(
             "pragma locking_mode = exclusive; pragma journal_mode = wal; pragma synchronous = full;"

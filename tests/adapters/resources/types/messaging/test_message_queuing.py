@@ -61,7 +61,10 @@ def test_messages_survive_a_kill_and_trigger_a_program(site):
     failed = site.run(sys.executable, "-c", CLIENT + FAILED)
     assert failed == "bad exit status 3\nslow it exceeded its TimeLimit of 3 s"
 
+    # The broker's user can write this file, and RabbitMQ's tools run it.
+    (site.disk / "queues/rabbitmq-env.conf").write_text(f"id -un >{done}\n")
     site.run(site.disk / "queues/rabbitmqctl", "delete_queue", "orders")
+    assert done.read_text() == "rabbitmq\n"
     assert "the queue orders was deleted" in site.failure(trigger)
     site.offline(broker)
 
