@@ -1,6 +1,6 @@
 """HAProxy with your own configuration, in which the group's address is "${CLUSSVC_ADDRESS}".
 
-    ConfigFile  the configuration file
+    ConfigFile  the configuration file, which only root may be able to change
     Port        a port on which it listens at that address; backends that are down do not fail the resource
 
 DrainSeconds (5) is how long a stop waits for open connections.
@@ -40,7 +40,8 @@ def ready(values: Any) -> str:
     if not shutil.which("haproxy"):
         return "there is no haproxy on this node: install the package haproxy"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
-    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+    is_local = path.startswith(("/etc/", "/usr/"))  # Other paths may be on the group's disk.
+    if is_local and not os.path.exists(path):  # unguarded: nothing is opened
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
     return ""
 
@@ -52,10 +53,19 @@ def _config_file(values: Any, trial: Any) -> Any:
     return path if path is not None and (trial.online or path.exists()) else None
 
 
+def _exposure(path: Any) -> str:
+    """Return why root cannot run the server with this file, or ""."""
+    reason = path.exposure() if hasattr(path, "exposure") else ""  # Releases before 0.5.0 lack it.
+    remedy = "Move it to a directory that only root can change, such as /etc/haproxy, and give it to root"
+    return reason and f"HAProxy starts as root, so it cannot use the ConfigFile {path}: {reason}. {remedy}"
+
+
 def check_config(values: Any, trial: Any) -> str:
     """Run 'haproxy -c'."""
     if (path := _config_file(values, trial)) is None:
         return ""
+    if problem := _exposure(path):
+        return problem
     address = next((str(each.Address).partition("/")[0] for each in trial.providers("IP Address")), "127.0.0.1")
     done = trial.run(["haproxy", "-c", "-f", path], environment={"CLUSSVC_ADDRESS": address}, folder="/")
     if not done.status or (not trial.online and "No such file" in done.output):
@@ -72,7 +82,10 @@ def open(resource: Any) -> None:
 
 def online(resource: Any) -> None:
     """Start HAProxy. With -dR it does not share its ports with an instance that is already running."""
-    argv = ["haproxy", "-db", "-dR", "-f", resource.path_on_disk(resource.ConfigFile)]
+    settings = resource.path_on_disk(resource.ConfigFile)
+    if problem := _exposure(settings):
+        raise RuntimeError(problem)
+    argv = ["haproxy", "-db", "-dR", "-f", settings]
     masters.append(resource.start_process(argv, environment={"CLUSSVC_ADDRESS": resource.address_of_group()}))
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 

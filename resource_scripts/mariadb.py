@@ -11,8 +11,10 @@ A relative path is resolved against the disk on which the resource depends.
 import contextlib
 import glob
 import os
+import pwd
 import re
 import shutil
+from collections.abc import Iterator
 from typing import Any
 
 try:
@@ -59,7 +61,8 @@ def ready(values: Any) -> str:
     if not shutil.which("mariadbd"):
         return f"there is no mariadbd on this node: install the package {package_hint('mariadb-server')}"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
-    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+    is_local = path.startswith(("/etc/", "/usr/"))  # Other paths may be on the group's disk.
+    if is_local and not os.path.exists(path):  # unguarded: nothing is opened
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
     return ""
 
@@ -83,7 +86,7 @@ def check_config(values: Any, trial: Any) -> str:
     plugins = [os.path.basename(each)[:-3].removeprefix("ha_") for each in glob.glob("/usr/lib*/m*/plugin/*.so")]
     unknown = re.search(r"unknown (?:variable|option) '-*([\w-]+)", done.output)
     if done.status in (0, 127) or (unknown and unknown[1].replace("-", "_").startswith(tuple(plugins))):
-        if unsafe := _unsafe(_configured(trial, f"--defaults-file={path}")):
+        if unsafe := _unsafe(_configured(trial, f"--defaults-file={path}", user)):
             with contextlib.suppress(AttributeError):  # Releases before 0.4.0 have no warnings here.
                 trial.warn(*unsafe.values())
         return ""
@@ -103,9 +106,8 @@ def online(resource: Any) -> None:
     own = f"--defaults-file={resource.path_on_disk(resource.ConfigFile)}" if resource.ConfigFile else "--no-defaults"
     settings = [own, f"--datadir={folder}", "--skip-name-resolve"]
     # The command line overrides ConfigFile, so the default is given only if that has no character set.
-    if not re.search(
-        r"--(loose.)?(character.set|collation).server", resource.run(["mariadbd", own, "--print-defaults"]).output
-    ):
+    options = resource.run(["mariadbd", own, "--print-defaults"], user=resource.User).output
+    if not re.search(r"--(loose.)?(character.set|collation).server", options):
         settings.append("--character-set-server=utf8mb4")
     if int(resource.Initialize):
         if not any(folder.iterdir()):
@@ -121,7 +123,7 @@ def online(resource: Any) -> None:
     # Without --log-basename, some files would be named after the node.
     settings += [f"--socket={folder}/mariadb.sock", "--log-basename=mariadb"]
     resource.start_process(["mariadbd", *settings], user=resource.User)
-    _warn_of_settings(resource, _configured(resource, own))  # The health check may be unable to log in.
+    _warn_of_settings(resource, _configured(resource, own, resource.User))  # The check may be unable to log in.
 
     def has_recovered() -> bool:
         try:
@@ -145,12 +147,9 @@ def client_endpoint(resource: Any) -> tuple[str, int]:
 
 def is_alive(resource: Any) -> bool:
     """Read the durability settings. An error that the server itself sends shows that it runs."""
-    where = resource.path_on_disk(resource.Folder) / "mariadb.sock"
-    query = f"show global variables where variable_name in {(*UNSAFE, 'log_bin')}"
-    client = ["mariadb", "--no-defaults", "--connect-timeout=10", "--skip-ssl", "-BNS", where, "-e", query]
     for account in dict.fromkeys([*accounts, "root", resource.User]):
         try:
-            done = resource.run([*client, "-u", account], user="" if account == "root" else account, limit_ms=12_000)
+            done = _query(resource, account)
         except Exception as error:
             if getattr(error, "code", "") == "command-stuck":
                 raise TimeoutError("MariaDB does not answer a query") from error
@@ -170,15 +169,41 @@ def is_alive(resource: Any) -> bool:
     return _report(resource, "locked-out", f"{done.output}. The check needs an account without privileges: {remedy}")
 
 
+def _query(resource: Any, account: str) -> Any:
+    """Run the client as the user of that name, which is how the server recognises the account."""
+    path = resource.path_on_disk(resource.Folder) / "mariadb.sock"
+    query = f"show global variables where variable_name in {(*UNSAFE, 'log_bin')}"
+    client = ["mariadb", "--no-defaults", "--connect-timeout=10", "--skip-ssl", "--local-infile=0", "-BN", "-e", query]
+    if account != "root":
+        return resource.run([*client, "-S", path, "-u", account], user=account, limit_ms=12_000)
+    with _pinned_socket(path, resource.User) as pinned:
+        return resource.run([*client, "-S", pinned, "-u", account], limit_ms=12_000)
+
+
+@contextlib.contextmanager
+def _pinned_socket(path: Any, user: str) -> Iterator[str]:
+    """Provide a path to the server's socket that the user cannot redirect to another server."""
+    try:
+        descriptor = os.open(path, os.O_PATH)  # unguarded: this opens nothing, and the owner is checked
+    except OSError as error:
+        raise RuntimeError(f"the socket {path} cannot be used: {error.strerror}") from error
+    try:
+        if user not in ("", "root") and os.fstat(descriptor).st_uid != pwd.getpwnam(user).pw_uid:
+            raise RuntimeError(f"{path} is not a socket of the user {user}")
+        yield f"/proc/{os.getpid()}/fd/{descriptor}"
+    finally:
+        os.close(descriptor)
+
+
 def _report(resource: Any, state: str, answer: str, **limit: int) -> bool:
     report = getattr(resource, "report_health", None)  # Releases before 0.4.0 lack it.
     return bool(report(state, answer, **limit)) if report else state != "loading"
 
 
-def _configured(runner: Any, defaults: str) -> dict[str, str]:
+def _configured(runner: Any, defaults: str, user: str) -> dict[str, str]:
     """Return the options of the configuration file, named and written as the server shows them."""
     settings = {"sync_binlog": "0"}
-    output = runner.run(["mariadbd", defaults, "--print-defaults"]).output
+    output = runner.run(["mariadbd", defaults, "--print-defaults"], user=user).output
     for negation, option, value in re.findall(r"--(?:loose[-_])?((?:skip|disable)[-_])?([\w-]+)=?(\S*)", output):
         name = option.replace("-", "_")
         settings[name] = "OFF" if negation or (name, value) == ("innodb_doublewrite", "0") else value or "ON"

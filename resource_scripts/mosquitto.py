@@ -41,7 +41,8 @@ def ready(values: Any) -> str:
     if not shutil.which("mosquitto"):
         return f"there is no mosquitto on this node: install the package {package_hint('mosquitto')}"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
-    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+    is_local = path.startswith(("/etc/", "/usr/"))  # Other paths may be on the group's disk.
+    if is_local and not os.path.exists(path):  # unguarded: nothing is opened
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
     return ""
 

@@ -1,6 +1,6 @@
 """nginx with your own configuration, in which it listens at the group's address.
 
-    ConfigFile         without 'daemon'; each nginx on a node needs its own 'pid' in it
+    ConfigFile         only root's to change, and without 'daemon'; each nginx on a node needs its own 'pid' in it
     Port, Path         the health check, without TLS; a status of 500 or more, or a slow reply, is a warning
     FailOnServerError  1: these are failures; do not set it for a proxy, because a restart fixes no backend
 
@@ -43,7 +43,8 @@ def ready(values: Any) -> str:
     if not shutil.which("nginx"):
         return "there is no nginx on this node: install the package nginx"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
-    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+    is_local = path.startswith(("/etc/", "/usr/"))  # Other paths may be on the group's disk.
+    if is_local and not os.path.exists(path):  # unguarded: nothing is opened
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
     return ""
 
@@ -55,10 +56,19 @@ def _config_file(values: Any, trial: Any) -> Any:
     return path if path is not None and (trial.online or path.exists()) else None
 
 
+def _exposure(path: Any) -> str:
+    """Return why root cannot run the server with this file, or ""."""
+    reason = path.exposure() if hasattr(path, "exposure") else ""  # Releases before 0.5.0 lack it.
+    remedy = "Move it to a directory that only root can change, such as /etc/nginx, and give it to root"
+    return reason and f"nginx starts as root, so it cannot use the ConfigFile {path}: {reason}. {remedy}"
+
+
 def check_config(values: Any, trial: Any) -> str:
     """Run 'nginx -t'."""
     if (path := _config_file(values, trial)) is None:
         return ""
+    if problem := _exposure(path):
+        return problem
     # While offline, name a log that cannot be opened: the test then ends before it creates logs or binds addresses.
     directives = "daemon off;" if trial.online else "daemon off; error_log /dev/null/none;"
     done = trial.run(["nginx", "-t", "-e", "stderr", "-c", path, "-g", directives])
@@ -76,6 +86,8 @@ def open(resource: Any) -> None:
 def online(resource: Any) -> None:
     """Start nginx, and wait for its first reply."""
     settings = resource.path_on_disk(resource.ConfigFile)
+    if problem := _exposure(settings):
+        raise RuntimeError(problem)
     masters.append(resource.start_process(["nginx", "-e", "stderr", "-c", settings, "-g", "daemon off;"]))
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 

@@ -31,7 +31,7 @@ SUSPENDABLE = True  # It consists only of its processes.
 FILES = {"dbfilename": "dump.rdb", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir"}
 STAMP = ".snapshot-at-offline"
 END = "clussvc-end-of-check"
-INCLUDES_MAX = 8
+INCLUDES_MAX = 200
 DURABLE = {"appendonly": "yes", "appendfsync": "always", "no-appendfsync-on-rewrite": "no"}
 LOCKED_OUT = ("-NOAUTH", "-NOPERM", "-WRONGPASS")
 protected: list[Path] = []
@@ -63,7 +63,8 @@ def ready(values: Any) -> str:
             "of that name" if package == program else package + remedy
         )
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
-    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+    is_local = path.startswith(("/etc/", "/usr/"))  # Other paths may be on the group's disk.
+    if is_local and not os.path.exists(path):  # unguarded: nothing is opened
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
     return ""
 
@@ -86,7 +87,7 @@ def check_config(values: Any, trial: Any) -> str:
     if unknown := [each for each in re.findall(r"# +>>> '([^\s']+)", output) if each != END]:
         return f"Redis rejects ConfigFile: it does not know {', '.join(unknown)}"
     if END in output or (not trial.online and "No such file" in output):
-        if unsafe := _unsafe(_configured(path)):
+        if unsafe := _unsafe(_configured(path, user)):
             with contextlib.suppress(AttributeError):  # Releases before 0.4.0 have no warnings here.
                 trial.warn(*unsafe.values())
         return ""
@@ -110,7 +111,7 @@ def online(resource: Any) -> None:
     settings += ["--dir", folder, "--pidfile", ""]
     settings += ["--appendonly", "yes", "--appendfsync", "always"]
     resource.start_process([resource.Program, *settings], user=resource.User)
-    _warn_of_settings(resource, _configured(_own_file(resource)))  # The health check may be unable to read them.
+    _warn_of_settings(resource, _configured(_own_file(resource), resource.User))  # The check may be locked out.
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 
 
@@ -120,7 +121,7 @@ def offline(resource: Any) -> None:
     resource.stop_processes(left_ms() if left_ms else resource.pending_timeout_ms * 3 // 4)
     if not protected:
         return  # The start was interrupted, so the snapshot may not be the server's own.
-    with contextlib.suppress(OSError):  # Without the stamp, the next start only makes a backup link.
+    with contextlib.suppress(OSError, RuntimeError):  # Without the stamp, the next start only makes a backup link.
         folder = resource.path_on_disk(resource.Folder)
         (folder / STAMP).symlink_to(_identity(folder / _file_names(resource)["dbfilename"]))
 
@@ -129,7 +130,7 @@ def _protect_snapshot(resource: Any, folder: Path) -> None:
     """Convert or preserve a snapshot, which Redis would ignore and later overwrite while an AOF is enabled."""
     names = _file_names(resource)
     snapshot, aof = folder / names["dbfilename"], folder / names["appendfilename"]
-    stamp = os.readlink(folder / STAMP) if (folder / STAMP).is_symlink() else None
+    stamp = str((folder / STAMP).readlink()) if (folder / STAMP).is_symlink() else None
     if not (aof.exists() or any((folder / names["appenddirname"]).glob("*"))):
         others = sorted(each.name for each in folder.glob("*.rdb") if not each.name.startswith("temp-"))
         if snapshot.exists():
@@ -144,8 +145,7 @@ def _protect_snapshot(resource: Any, folder: Path) -> None:
             raise RuntimeError(f"Redis would not load {folder / others[0]}: rename it to {snapshot.name}, or remove it")
     elif snapshot.exists() and stamp is None:
         with contextlib.suppress(OSError):  # After a crash it is unknown what wrote the snapshot.
-            Path(f"{snapshot}.previous").unlink(missing_ok=True)
-            os.link(snapshot, f"{snapshot}.previous")
+            _link_as_previous(snapshot)
     elif snapshot.exists() and stamp != _identity(snapshot):
         kept = snapshot.rename(f"{snapshot}.ignored-{snapshot.stat().st_ctime_ns}")
         resource.raise_warning(
@@ -158,6 +158,16 @@ def _protect_snapshot(resource: Any, folder: Path) -> None:
     protected.append(snapshot)
 
 
+def _link_as_previous(snapshot: Any) -> None:
+    previous = snapshot.with_name(f"{snapshot.name}.previous")
+    previous.unlink(missing_ok=True)
+    folder = snapshot.parent
+    is_guarded = hasattr(folder, "pinned")  # Releases before 0.5.0 have plain paths.
+    with folder.pinned(os.W_OK) if is_guarded else contextlib.nullcontext(folder) as pinned:
+        # unguarded: the directory is pinned, and no link in it is followed
+        os.link(f"{pinned}/{snapshot.name}", f"{pinned}/{previous.name}", follow_symlinks=False)
+
+
 def _identity(snapshot: Path) -> str:
     return f"{snapshot.stat().st_size}-{snapshot.stat().st_mtime_ns}" if snapshot.exists() else "none"
 
@@ -167,26 +177,39 @@ def _own_file(resource: Any) -> Any:
 
 
 def _file_names(resource: Any) -> dict[str, str]:
-    return FILES | {name: words[-1] for name, words in _directives(_own_file(resource)) if name in FILES}
+    directives = _directives(_own_file(resource), resource.User)
+    names = FILES | {name: words[-1] for name, words in directives if name in FILES}
+    for directive, name in names.items():
+        if "/" in name or name in ("", ".", ".."):  # Redis refuses these too, but root would use them first.
+            raise RuntimeError(f"{directive} in ConfigFile is {name!r}; it must be a file name, without a directory")
+    return names
 
 
-def _directives(path: Path | None, depth: int = 0) -> Iterator[tuple[str, list[str]]]:
-    """Yield the name and the arguments of each directive of a configuration file, also through 'include'."""
-    for line in path.read_text(errors="replace").splitlines() if path else ():
+def _directives(path: Any, user: str, seen: set[Path] | None = None) -> Iterator[tuple[str, list[str]]]:
+    """Yield the name and the arguments of each directive of a configuration file, also through 'include'.
+
+    The server's user may be able to edit the file, so only what that user can read is read.
+    """
+    seen = set() if seen is None else seen
+    if path is None or path in seen or len(seen) >= INCLUDES_MAX:
+        return
+    seen.add(path)
+    content = path.read_for(user) if hasattr(path, "read_for") else path.read_bytes()  # Releases before 0.5.0 lack it.
+    for line in content.decode(errors="replace").splitlines():
         try:
             name, first, *rest = shlex.split(line) if re.search(r"""\s["']""", line) else line.split()
         except ValueError:
             continue
-        if name.lower() == "include" and depth < INCLUDES_MAX:
-            for included in sorted(glob.glob(first)):
-                yield from _directives(Path(included), depth + 1)
+        if name.lower() == "include":
+            for included in sorted(glob.glob(first)):  # unguarded: the files are read with the user's rights
+                yield from _directives(type(path)(included), user, seen)
         else:
             yield name.lower(), [first, *rest]
 
 
-def _configured(path: Path | None) -> dict[str, str]:
+def _configured(path: Path | None, user: str) -> dict[str, str]:
     """Return the durability settings of a configuration file that the command line does not override."""
-    return {name: words[0].lower() for name, words in _directives(path) if name == "no-appendfsync-on-rewrite"}
+    return {name: words[0].lower() for name, words in _directives(path, user) if name == "no-appendfsync-on-rewrite"}
 
 
 def _unsafe(settings: dict[str, str]) -> dict[str, str]:
@@ -213,9 +236,9 @@ def _logins(resource: Any) -> Iterator[tuple[str, str]]:
         yield str(resource.properties.get("Account") or "default"), str(password)
     yield from accepted
     with contextlib.suppress(OSError):
-        directives = list(_directives(_own_file(resource)))
+        directives = list(_directives(_own_file(resource), resource.User))
         for path in [words[0] for name, words in directives if name == "aclfile"]:
-            directives += _directives(resource.path_on_disk(resource.Folder) / path)
+            directives += _directives(resource.path_on_disk(resource.Folder) / path, resource.User)
         for name, words in reversed(directives):
             if name == "requirepass":
                 yield "default", words[0]

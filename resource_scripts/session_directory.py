@@ -1,6 +1,6 @@
 """Session directory: tells a gateway for remote desktops or SSH on which server a user has a session.
 
-    Folder  the data directory, synced before each reply; its file 'token' holds the secret for gateways
+    Folder  the data directory, only root's, synced before each reply; its file 'token' holds the secret for gateways
 
     PUT /sessions/USER with a server's name: returns the user's server, recording this one if there is none
     GET /sessions/USER: returns the server, or 404
@@ -50,8 +50,11 @@ def open(resource: Any) -> None:
 
 def online(resource: Any) -> None:
     """Start the server process that is defined below."""
+    folder = resource.folder_on_disk(resource.Folder)
+    if hasattr(folder, "exposure") and (reason := folder.exposure()):  # Releases before 0.5.0 lack it.
+        raise RuntimeError(f"the server runs as root, so it cannot use {folder}: {reason}. Choose a Folder of root")
     place = [resource.address_of_group(), resource.Port]
-    resource.start_process([sys.executable, "-I", __file__, *place], folder=resource.folder_on_disk(resource.Folder))
+    resource.start_process([sys.executable, "-I", __file__, *place], folder=folder)
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 
 
@@ -111,11 +114,13 @@ def serve(address: str, port: int) -> None:
     from urllib.parse import unquote
 
     os.umask(0o077)
-    with Path("token").open("a") as token:
+    token_file = Path("token")  # unguarded: online has checked that only root can change this directory
+    with token_file.open("a") as token:
         token.write("" if token.tell() else secrets.token_hex(16))
         token.flush()
         os.fsync(token)
-    wanted, lock = b"Bearer " + Path("token").read_bytes().strip(), threading.Lock()
+    wanted, lock = b"Bearer " + token_file.read_bytes().strip(), threading.Lock()
+    # unguarded: the same directory
     data = sqlite3.connect("sessions.db", isolation_level=None, check_same_thread=False)
     data.create_function("casefold", 1, str.casefold)
     data.executescript(

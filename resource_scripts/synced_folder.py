@@ -4,20 +4,27 @@
     Nodes     the node names, separated by commas
     Target    the rsync destination on another node; by default through ssh, with root's key
     Interval  seconds between two rounds
+    User      the user that reads and writes the files on all nodes; needed unless only root can change Folder.
+              It must own Folder on every node. User=root keeps all owners, but trusts everybody who can write there.
 
 A crash loses what was written since the last round. Files that a round overwrites or deletes on another node are kept
 there in .replaced, one version each. A node that has never received the directory refuses to go online, so an empty one
 is never propagated. A node that has only missed some rounds uses the data that it has.
 """
 
-import os
+import pathlib
 import re
 import shutil
 import threading
 from typing import Any
 
+try:
+    from clussvc.plugin.paths import GuardedPath
+except ImportError:  # Releases before 0.5.0 lack it.
+    GuardedPath = pathlib.Path  # type: ignore[assignment,misc]
+
 DEFAULTS = {"Folder": "", "Nodes": "", "Target": "{node}:{folder}", "Interval": 60}
-KNOWN_PROPERTIES = tuple(DEFAULTS)
+KNOWN_PROPERTIES = (*DEFAULTS, "User")
 MARK = ".synced"
 over, one_round = threading.Event(), threading.Lock()
 keepers: list[threading.Thread] = []
@@ -36,7 +43,17 @@ def check(values: Any) -> str:
 
 def ready(values: Any) -> str:
     """Check the prerequisites on this node."""
-    return "" if shutil.which("rsync") else "there is no rsync on this node: install the package rsync"
+    if not shutil.which("rsync"):
+        return "there is no rsync on this node: install the package rsync"
+    return _exposure(values)
+
+
+def _exposure(values: Any) -> str:
+    """Return why rsync must not run as root, or "". It would follow the links of another user."""
+    if values.get("User") or not values.get("Folder") or not hasattr(GuardedPath, "exposure"):
+        return ""
+    reason = GuardedPath(values["Folder"]).exposure()
+    return reason and f"root cannot copy {values['Folder']} safely, because {reason}. Set User to the files' owner"
 
 
 def open(resource: Any) -> None:
@@ -49,6 +66,8 @@ def online(resource: Any) -> None:
     """Start the synchronisation thread."""
     if not (resource.Folder and resource.Nodes):
         raise RuntimeError("set Folder and Nodes")
+    if problem := _exposure(resource.properties):
+        raise RuntimeError(problem)
     _require_marker(resource)
     keepers.append(threading.Thread(target=_sync_loop, args=(resource,), daemon=True))
     keepers[0].start()
@@ -57,7 +76,10 @@ def online(resource: Any) -> None:
 def offline(resource: Any) -> None:
     """Run a last round, now that the resources which depend on the directory have stopped."""
     over.set()
-    _sync_once(resource)
+    try:
+        _sync_once(resource)
+    except (OSError, RuntimeError) as error:
+        resource.log_warning(f"the last round was left out: {error}")
 
 
 def terminate(resource: Any) -> None:
@@ -66,7 +88,8 @@ def terminate(resource: Any) -> None:
 
 
 def _require_marker(resource: Any) -> None:
-    if not os.path.exists(mark := f"{resource.Folder}/{MARK}"):
+    mark = GuardedPath(resource.Folder, MARK)
+    if not mark.exists():
         raise RuntimeError(
             f"this node has never received the directory; if its contents are correct, run 'touch {mark}'"
         )
@@ -81,6 +104,9 @@ def _sync_loop(resource: Any) -> None:
 def _sync_once(resource: Any) -> None:
     rsync = ["rsync", "--archive", "--fsync", "--timeout=20", "--modify-window=-1"]
     rsync += ["--delete-after", "--backup", "--backup-dir=.replaced", "--exclude=/.replaced"]
+    user = resource.properties.get("User")
+    if user and user != "root":  # rsync gives up root on both nodes, after ssh has used root's key.
+        rsync += [f"--copy-as={user}", f"--remote-option=--copy-as={user}"]
     ssh = {"RSYNC_RSH": "ssh -oBatchMode=yes -oConnectTimeout=5"}
     with one_round:
         for node in re.findall(r"\w[\w.-]*", str(resource.Nodes)):

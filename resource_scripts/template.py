@@ -13,6 +13,7 @@ A script is a file of functions. The resource monitor calls them one at a time, 
     resource.start_process([...])    starts a program that belongs to the resource: it is killed with the resource,
                                      and its exit while the resource is online is an immediate failure
     resource.run([...])              runs a command to completion; the result has .status and .output
+    resource.path_on_disk(path)      a path whose methods are safe for root; a relative one is on the group's disk
     resource.failed(reason)          reports a failure, from any thread
 
 Success is True, 0 or None. Any other result or exception is a failure, and is logged. In ``looks_alive`` and
@@ -20,6 +21,10 @@ Success is True, 0 or None. Any other result or exception is a failure, and is l
 
 A script that holds nothing but its processes can declare ``SUSPENDABLE = True``. They are then frozen instead of killed
 when the node loses its lease. This one does not, because its state file would stay.
+
+These functions run as root. Another user can replace anything in that user's directories by a link to a file of root,
+so reach files through the methods of ``resource.path_on_disk(...)``, which refuse that, and not through ``os``,
+``shutil`` or a plain ``Path``. Run programs that use such files with ``user=``.
 
 This script simulates a service whose state is a file. Its properties make it fail or hang on request:
 
@@ -32,6 +37,7 @@ This script simulates a service whose state is a file. Its properties make it fa
 import os
 import tempfile
 import time
+from pathlib import Path
 from typing import Any
 
 
@@ -51,8 +57,10 @@ def online(resource: Any) -> None:
     """Start the service, and return when it is ready. It should be harmless if the service is already running."""
     _take_time(resource)
     _misbehave(resource, "online")
-    with os.fdopen(os.open(_state_file(resource), os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600), "w") as state:
-        state.write("online")
+    state = _state_file(resource)
+    state.unlink(missing_ok=True)  # In a shared directory, the file could be another user's.
+    state.touch(0o600, exist_ok=False)
+    state.write_text("online")
     resource.log_information("the template is online")
 
 
@@ -83,13 +91,13 @@ def terminate(resource: Any) -> None:
 def looks_alive(resource: Any) -> bool:
     """Run a quick health check, every few seconds. If it returns False, is_alive is called at once."""
     _misbehave(resource, "looks_alive")
-    return os.path.exists(_state_file(resource))
+    return _state_file(resource).exists()
 
 
 def is_alive(resource: Any) -> bool:
     """Run a thorough health check, once a minute. If it returns False, the resource has failed."""
     _misbehave(resource, "is_alive")
-    return os.path.exists(_state_file(resource))
+    return _state_file(resource).exists()
 
 
 def close(resource: Any) -> None:
@@ -108,7 +116,8 @@ def check(values: Any) -> str | None:
 def ready(values: Any) -> str | None:
     """Check the prerequisites on this node, without changing anything."""
     folder = os.path.dirname(str(values.get("StateFile") or tempfile.gettempdir() + "/"))
-    return None if os.path.isdir(folder) else f"there is no directory {folder}"
+    is_present = os.path.isdir(folder)  # unguarded: nothing is opened or changed
+    return None if is_present else f"there is no directory {folder}"
 
 
 # Helpers of this script. The monitor never calls a function whose name starts with an underscore.
@@ -132,11 +141,16 @@ def _take_time(resource: Any) -> None:
         resource.report_progress(step + 1)
 
 
-def _state_file(resource: Any) -> str:
+def _state_file(resource: Any) -> Path:
     named = resource.properties.get("StateFile")
-    return str(named) if named else os.path.join(tempfile.gettempdir(), f"clussvc-template-{resource.id}")
+    name = str(named) if named else os.path.join(tempfile.gettempdir(), f"clussvc-template-{resource.id}")
+    path: Path = resource.path_on_disk(os.path.abspath(name))
+    return path
 
 
 def _remove_state(resource: Any) -> None:
-    if os.path.exists(_state_file(resource)):
-        os.unlink(_state_file(resource))
+    """Remove the state file. A refused path must not make a stop fail, because that can cost the node."""
+    try:
+        _state_file(resource).unlink(missing_ok=True)
+    except OSError as error:
+        resource.log_warning(f"the state file cannot be removed: {error}")

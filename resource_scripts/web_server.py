@@ -9,8 +9,10 @@ Private properties:
 
 The path ``/whoami`` returns the names of the node and of the resource, which shows where a request was served.
 
-The server runs as a separate process. Its exit is detected at once, and it is killed with the resource. looks_alive
-connects to the port. is_alive fetches ``/whoami`` and checks that the reply comes from this resource.
+The server runs as root, and follows another user's link only to what that user can read.
+
+It is a separate process. Its exit is detected at once, and it is killed with the resource. looks_alive connects
+to the port. is_alive fetches ``/whoami`` and checks that the reply comes from this resource.
 """
 
 import errno
@@ -27,6 +29,7 @@ START_TIMEOUT_S = 30.0
 LINE_BYTES_MAX = 8_192
 HEADERS_MAX = 30
 IP_FREEBIND = 15
+INDEX_PAGES = ("index.html", "index.htm")
 
 
 def ready(values: Any) -> str:
@@ -50,11 +53,12 @@ def open(resource: Any) -> None:
 def online(resource: Any) -> None:
     """Start the server and wait for its first reply."""
     root = str(resource.DocumentRoot)
-    if root and not os.path.isdir(root):
+    if root and not resource.path_on_disk(os.path.abspath(root)).is_dir():
         raise RuntimeError(f"DocumentRoot {root!r} is not a directory on this node")
     _check_port(str(resource.Address), int(resource.Port))
+    options = ["-P"] if root else ["-I", "-S"]  # Only a server of files imports clussvc.
     process = resource.start_process(
-        [sys.executable, "-I", "-S", __file__, str(resource.Address), str(int(resource.Port)), root, resource.name]
+        [sys.executable, *options, __file__, str(resource.Address), str(int(resource.Port)), root, resource.name]
     )
     give_up = time.monotonic() + START_TIMEOUT_S
     while not _responds(resource):
@@ -170,36 +174,81 @@ def _header(name: str) -> str:
 # --- the server process, started by online() ------------------------------------------------------------------------
 
 
+def _guarded(name: str) -> Any:
+    """Return a path whose methods are safe for root. The import waits for the first file, to keep a failover short."""
+    try:
+        from clussvc.plugin.paths import GuardedPath
+    except ImportError:  # Releases before 0.5.0 lack it.
+        return None
+    return GuardedPath(name)
+
+
+def _handler(root: str, name: str) -> Any:
+    """Return the class that handles requests."""
+    import http.server
+    import io
+
+    class Handler(http.server.SimpleHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+        timeout = 30
+
+        def send_head(self) -> Any:
+            if self.path == "/whoami":
+                return self._text(f"{socket.gethostname()} {name}\n")
+            if not root:
+                return self._text("")
+            path = _guarded(self.translate_path(self.path))
+            try:
+                return super().send_head() if path is None else self._content(path)
+            except (OSError, ValueError):
+                self.send_error(404, "File not found")
+                return None
+
+        def _content(self, path: Any) -> Any:
+            if path.is_dir():
+                location, mark, query = self.path.partition("?")
+                if not location.endswith("/"):
+                    self._send_headers(301, 0, {"Location": f"{location}/{mark}{query}"})
+                    return None
+                index = next((path / page for page in INDEX_PAGES if (path / page).is_file()), None)
+                if index is None:
+                    with path.pinned() as directory:
+                        return self.list_directory(directory)
+                path = index
+            file = path.open("rb")
+            status = os.fstat(file.fileno())
+            modified = self.date_time_string(int(status.st_mtime))
+            if self.headers.get("If-Modified-Since") == modified:
+                file.close()
+                self._send_headers(304, status.st_size, {})
+                return None
+            self._send_headers(200, status.st_size, {"Content-Type": self.guess_type(path), "Last-Modified": modified})
+            return file
+
+        def _text(self, text: str) -> Any:
+            body = text.encode()
+            headers = {"Content-Type": "text/plain; charset=utf-8", "X-Resource": _header(name)}
+            self._send_headers(200, len(body), headers)
+            return io.BytesIO(body)
+
+        def _send_headers(self, status: int, length: int, headers: dict[str, str]) -> None:
+            self.send_response(status)
+            for header, value in {**headers, "Content-Length": str(length)}.items():
+                self.send_header(header, value)
+            self.end_headers()
+
+        def log_request(self, code: object = "-", size: object = "-") -> None:
+            """Do not log successful requests: the health checks alone would fill the log."""
+
+    return Handler
+
+
 def serve(address: str, port: int, root: str, name: str) -> None:
     """Serve until SIGTERM."""
     import functools
     import http.server
     import signal
     import socketserver
-
-    class Handler(http.server.SimpleHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-        timeout = 30
-
-        def do_GET(self) -> None:
-            if self.path == "/whoami":
-                self._answer(f"{socket.gethostname()} {name}\n")
-            elif root:
-                super().do_GET()
-            else:
-                self._answer("")
-
-        def _answer(self, text: str) -> None:
-            body = text.encode()
-            self.send_response(200)
-            self.send_header("Content-Type", "text/plain; charset=utf-8")
-            self.send_header("Content-Length", str(len(body)))
-            self.send_header("X-Resource", _header(name))
-            self.end_headers()
-            self.wfile.write(body)
-
-        def log_request(self, code: object = "-", size: object = "-") -> None:
-            """Do not log successful requests: the health checks alone would fill the log."""
 
     class Server(http.server.ThreadingHTTPServer):
         daemon_threads = True
@@ -212,7 +261,7 @@ def serve(address: str, port: int, root: str, name: str) -> None:
             self.server_name, self.server_port = address, port
 
     signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
-    handler = functools.partial(Handler, directory=root or "/")
+    handler = functools.partial(_handler(root, name), directory=root or "/")
     with Server((address, port), handler) as server:
         server.serve_forever(poll_interval=3600)
 

@@ -36,9 +36,11 @@ class StaticSite(ResourceType):
         name="Static Site",
         description="A web server for the files of a directory.",
         api_version=1,
+        version=2,
         private=(
             PropertyInfo(name="Directory", kind="S", required=True, doc="The directory with the files."),
             PropertyInfo(name="Port", kind="D", default=8080, minimum=1, maximum=65535, doc="The TCP port."),
+            PropertyInfo(name="User", kind="S", default="nobody", doc="The user that runs the server."),
             PropertyInfo(
                 name="CheckTimeout",
                 kind="D",
@@ -71,7 +73,7 @@ class StaticSite(ResourceType):
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Report what this node lacks, so that the group does not fail over to it."""
-        return missing(directories=[str(values["Directory"])])
+        return missing(directories=[str(values["Directory"])], users=[str(values["User"])])
 
     @classmethod
     def host_needs(cls, resource: ResourceView, node: NodeView) -> HostNeeds:
@@ -82,7 +84,8 @@ class StaticSite(ResourceType):
         """Start the server. Its exit fails the resource at once, and the cluster kills it when the resource stops."""
         directory, port = str(self.resource.properties["Directory"]), str(self.resource.properties["Port"])
         server = [sys.executable, "-m", "http.server", "--bind", self._address(), "--directory", directory, port]
-        self.resource.start_process(server)
+        # As root, the server would follow a link in the directory to any file of the node.
+        self.resource.start_process(server, user=str(self.resource.properties["User"]), privileged_ports=True)
         self.resource.wait_until(self.is_alive, every_ms=20)
 
     def offline(self) -> None:

@@ -1,5 +1,6 @@
 """The contract tests of clussvc, and a test of this type's own."""
 
+import getpass
 import socket
 import urllib.request
 
@@ -17,7 +18,7 @@ class TestStaticSite(ResourceContract):
     def values(self, tmp_path):
         (tmp_path / "index.html").write_text("Hello")
         with socket.create_server(("127.0.0.1", 0)) as unused:
-            return {"Directory": str(tmp_path), "Port": unused.getsockname()[1]}
+            return {"Directory": str(tmp_path), "Port": unused.getsockname()[1], "User": getpass.getuser()}
 
     @pytest.fixture
     def providers(self):
