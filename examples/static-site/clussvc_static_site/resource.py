@@ -35,7 +35,7 @@ class StaticSite(ResourceType):
     info = ResourceTypeInfo(
         name="Static Site",
         description="A web server for the files of a directory.",
-        api_version=1,
+        api_version=2,
         version=2,
         private=(
             PropertyInfo(name="Directory", kind="S", required=True, doc="The directory with the files."),
