@@ -24,7 +24,8 @@ when the node loses its lease. This one does not, because its state file would s
 
 These functions run as root. Another user can replace anything in that user's directories by a link to a file of root,
 so reach files through the methods of ``resource.path_on_disk(...)``, which refuse that, and not through ``os``,
-``shutil`` or a plain ``Path``. Run programs that use such files with ``user=``.
+``shutil`` or a plain ``Path``. Without a resource, use ``clussvc.plugin.paths.GuardedPath``. Run programs that use such
+files with ``user=``.
 
 This script simulates a service whose state is a file. Its properties make it fail or hang on request:
 
@@ -91,13 +92,13 @@ def terminate(resource: Any) -> None:
 def looks_alive(resource: Any) -> bool:
     """Run a quick health check, every few seconds. If it returns False, is_alive is called at once."""
     _misbehave(resource, "looks_alive")
-    return _state_file(resource).exists()
+    return _is_online(resource)
 
 
 def is_alive(resource: Any) -> bool:
     """Run a thorough health check, once a minute. If it returns False, the resource has failed."""
     _misbehave(resource, "is_alive")
-    return _state_file(resource).exists()
+    return _is_online(resource)
 
 
 def close(resource: Any) -> None:
@@ -146,6 +147,15 @@ def _state_file(resource: Any) -> Path:
     name = str(named) if named else os.path.join(tempfile.gettempdir(), f"clussvc-template-{resource.id}")
     path: Path = resource.path_on_disk(os.path.abspath(name))
     return path
+
+
+def _is_online(resource: Any) -> bool:
+    """Return whether the state file is ours. If another user could fake it, the resource would seem not to stop."""
+    try:
+        status = _state_file(resource).lstat()
+    except OSError:
+        return False
+    return status.st_uid == os.geteuid() and status.st_size == len("online")
 
 
 def _remove_state(resource: Any) -> None:
