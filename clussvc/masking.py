@@ -102,14 +102,14 @@ def redactor() -> Redactor:
 
 
 def head(text: str, length_max: int) -> str:
-    """Return the beginning of a text."""
+    """Return the beginning of a text. A secret that the cut would divide is masked."""
     if len(text) <= length_max:
         return text
     return _redactor_for_cuts().excerpt(text, 0, length_max)[:length_max]
 
 
 def tail(text: str, length_max: int) -> str:
-    """Return the end of a text."""
+    """Return the end of a text. A secret that the cut would divide is masked."""
     if len(text) <= length_max:
         return text
     excerpt = _redactor_for_cuts().excerpt(text, len(text) - length_max, len(text))

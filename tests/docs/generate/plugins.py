@@ -23,6 +23,7 @@ from tests.docs.generate.members import described, members, signature, statement
 _MODULES = (
     "types",
     "paths",
+    "masking",
     "replication",
     "metrics",
     "jobs",

@@ -9,6 +9,7 @@ import stat
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc.plugin import masking
 from clussvc.plugin.jobs import ClusterError, Job, job
 from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.server import existing, programs
@@ -61,7 +62,7 @@ def _read_options(job: Job, layout: Layout, config: str) -> dict[str, str]:
     defaults = [f"--defaults-file={config}"] if config else []
     done = job.run([layout.program("my_print_defaults"), *defaults, "--mysqld"], user=layout.user)
     if done.status:
-        problem = f"the user {layout.user} cannot read the server's options: {done.output[:300]}"
+        problem = f"the user {layout.user} cannot read the server's options: {masking.head(done.output, 300)}"
         raise ClusterError("bad-argument", f"{problem}. Correct the files, or their permissions")
     return existing.parse_options(done.output.split("\n"))
 

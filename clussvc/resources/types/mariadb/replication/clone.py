@@ -12,7 +12,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from clussvc import masking
+from clussvc.plugin import masking
 from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import ClusterError, Process, Resource
 from clussvc.resources.types.mariadb.replication.channel import Channel

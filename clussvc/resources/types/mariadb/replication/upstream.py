@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from clussvc import masking
+from clussvc.plugin import masking
 from clussvc.resources.types.mariadb.replication.progress import Progress
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.gtid import History

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from clussvc import masking
+from clussvc.plugin import masking
 from clussvc.plugin.types import ClusterError, Resource
 from clussvc.resources.types.mariadb.server import settings
 from clussvc.resources.types.mariadb.server.accounts import Accounts, admin_statements
