@@ -138,6 +138,28 @@ class GuardedPath(PosixPath):
                 return f"{self} is a symbolic link that leads nowhere"
             return self.absolute().parent.exposure()
 
+    def checked_target(self) -> Self:
+        """Return the path without symbolic links, for data that root will mount, export or give to a guest.
+
+        Another user's link must lead to something that this user controls. Only the last component may be missing.
+        """
+        with walking(self, follow=True) as walk:
+            walk.require_controlled()
+            return type(self)(walk.entry.path)
+
+    def redirection(self) -> str:
+        """Return why ``checked_target`` refuses a link of this path, or "" if it does not."""
+        try:
+            self.checked_target()
+        except OSError as error:
+            return str(error) if isinstance(error, UnsafePathError) else ""
+        return ""
+
+    def links(self) -> list[Self]:
+        """Return the symbolic links that the path leads through. Only the last component may be missing."""
+        with walking(self, follow=True) as walk:
+            return [type(self)(link) for link in walk.links]
+
     @contextlib.contextmanager
     def pinned(self, access: int = os.R_OK) -> Iterator[str]:
         """Provide a short path that leads to this very file in this process, for example to connect to a socket.
@@ -147,6 +169,12 @@ class GuardedPath(PosixPath):
         with walking(self, follow=True) as walk:
             walk.require_access(access)
             yield walk.existing().pinned
+
+    @contextlib.contextmanager
+    def pinned_for_programs(self, access: int = os.R_OK) -> Iterator[str]:
+        """Provide a path like ``pinned`` that root's other programs can use too."""
+        with self.pinned(access) as pinned:
+            yield pinned.replace("self", os.readlink("/proc/self"))
 
     # --- contents -----------------------------------------------------------------------------------------------------
 

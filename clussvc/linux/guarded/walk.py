@@ -81,6 +81,8 @@ class Walk:
         self.entry = Entry(directory=self._root, name=".", file=self._root, path="/")
         self._holder = self._root
         """The directory with the last name of the path, before a link with that name was followed."""
+        self.links: list[str] = []
+        """The symbolic links that were followed."""
         self.exposure = ""
         """Why another user could redirect the path, or "" if only root can."""
 
@@ -149,6 +151,17 @@ class Walk:
             if self.existing().status.st_uid != detour.uid:
                 raise detour.refusal(self.path, "change")
 
+    def require_controlled(self) -> None:
+        """Allow any use of the entry: the users own it, control it as a directory, or could replace it."""
+        file = self.entry.file
+        for detour in self._detours:
+            if file is not None and file.status.st_uid == detour.uid:
+                continue
+            if file is not None and file.is_directory and file.is_controlled_by(detour.uid):
+                continue
+            if self.entry.name in (".", "..") or not self.entry.directory.is_controlled_by(detour.uid):
+                raise detour.refusal(self.path, "change")
+
     def require_not_planted(self, access: int) -> None:
         """Refuse a file that the owner of its directory may not access, and could have renamed or hard-linked there.
 
@@ -192,6 +205,7 @@ class Walk:
         self._links_left -= 1
         if self._links_left < 0:
             raise self.error(errno.ELOOP)
+        self.links.append(self.entry.path)
         if link.status.st_uid not in self._trusted:
             self._detours.append(Detour(uid=link.status.st_uid, link=self.entry.path))
         target = os.fsdecode(link.link_target())

@@ -357,3 +357,24 @@ def test_every_method_of_path_that_reaches_a_file_is_guarded():
     methods = {name for name in set(dir(Path)) - set(dir(PurePath)) if not name.startswith("_")}
 
     assert methods - set(vars(GuardedPath)) - built_on_stat_or_open - without_access <= documented_as_unguarded
+
+    assert methods - set(vars(GuardedPath)) - built_on_stat_or_open - without_access == set()
+
+
+@pytest.mark.parametrize("target", ["public", "public/note", "public/missing", "private/inner", "/tmp", "/dev/null"])
+def test_a_target_that_the_user_does_not_control_is_refused(top, target):
+    link = users_link(top, "link", top / target)
+
+    with pytest.raises(UnsafePathError, match=f"{link} is a symbolic link of the user {USER}"):
+        link.checked_target()
+    assert str(link) in link.redirection()
+
+
+@pytest.mark.parametrize("target", ["volume", "volume/roots", "volume/missing"])
+def test_a_target_that_the_user_controls_is_accepted(top, target):
+    (top / "volume/roots").mkdir()
+    link = users_link(top, "link", top / target)
+    outer = GuardedPath(top, "outer")
+    outer.symlink_to(link)
+
+    assert (top / target, "", [outer, link]) == (outer.checked_target(), outer.redirection(), outer.links())
