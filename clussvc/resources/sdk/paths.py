@@ -61,6 +61,33 @@ def data_directory(resource: Resource, path: str, *, user: str = "", mode: int =
     return directory
 
 
+def create_root_only(name: str, directory: GuardedPath) -> None:
+    """Create a directory if it is missing, and apply ``require_root_only``. Raises ClusterError and OSError."""
+    if not directory.exists(follow_symlinks=False):
+        directory.mkdir(0o700, exist_ok=True)
+    require_root_only(name, directory)
+
+
+def require_root_only(name: str, directory: GuardedPath) -> None:
+    """Raise ClusterError(``unsafe-path``) unless only root can change or replace a directory.
+
+    A server that runs as root opens its files by name, so it would follow any link there. ``name`` is the property.
+    """
+    if problem := root_only_problem(name, directory):
+        raise ClusterError("unsafe-path", problem)
+
+
+def root_only_problem(name: str, directory: GuardedPath) -> str:
+    """Return why ``require_root_only`` refuses a directory, with the remedy; empty if it does not."""
+    if redirection := directory.redirection():
+        return f"{name}: {redirection}"
+    exposure = directory.exposure()
+    return exposure and (
+        f"{name}: root's server cannot use {directory} safely, because {exposure}. Let only root change it and the"
+        " directories above it. Those may stay writable for others if they belong to root and are sticky (chmod +t)"
+    )
+
+
 def private_run_directory(resource: Resource) -> GuardedPath:
     """Return a directory for files that concern only this resource on this node."""
     directory = GuardedPath(resource.run_folder, "own", quote(resource.id, safe=""))

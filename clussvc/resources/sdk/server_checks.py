@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.paths import root_only_problem
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 
 _MISSING_FILE: Final = re.compile(r"no such file|file does ?n.t exist|(cannot|unable to) open", re.I)
@@ -22,6 +24,18 @@ def missing_directory(trial: Trial, name: str, path: str, *, is_created: bool = 
     if needed is None or needed.is_dir():
         return []
     return [f"{name}: there is no directory {needed}; create it first, or correct the path"]
+
+
+def root_only_directory(trial: Trial, name: str, path: str) -> list[str]:
+    """Report a directory of a root server that another user could change, or that cannot be created."""
+    found = trial.path_on_disk(path)
+    if found is not None and (not trial.changed or name.casefold() in map(str.casefold, trial.changed)):
+        directory = GuardedPath(found)
+        problem = root_only_problem(name, directory)
+        # A missing one may be created in a sticky directory, or be on a disk that is not mounted.
+        if problem and (directory.redirection() or directory.exists()):
+            return [problem]
+    return missing_directory(trial, name, path, is_created=True)
 
 
 def rejection(trial: Trial, server: str, complaint: str) -> list[str]:
