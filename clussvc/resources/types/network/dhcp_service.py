@@ -17,15 +17,16 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
 from clussvc.resources.addresses import parse_address
 from clussvc.resources.hooks.results import HostNeeds, HostServer, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk import apparmor
-from clussvc.resources.sdk.paths import data_directory, on_disk, runtime_directory
+from clussvc.resources.sdk.paths import data_directory, on_disk, require_root_only, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, items
-from clussvc.resources.sdk.server_checks import missing_directory, rejection
+from clussvc.resources.sdk.server_checks import rejection, root_only_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 
@@ -96,7 +97,7 @@ class DHCPService(ServerType):
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that Kea is installed, and that AppArmor lets it use its files."""
-        denials = _denials(Path(str(values["DatabasePath"])), apparmor.ANY_RUNTIME_DIRECTORY)
+        denials = _denials(GuardedPath(str(values["DatabasePath"])), apparmor.ANY_RUNTIME_DIRECTORY)
         return [*super().ready(values), *filter(None, denials)]
 
     @classmethod
@@ -110,11 +111,12 @@ class DHCPService(ServerType):
         if done.status:
             # Positions refer to a file that the administrator never sees.
             return rejection(trial, "Kea", re.sub(r" ?\(\S*:\d+:\d+\)", "", done.output.rpartition("\n")[2]))
-        return missing_directory(trial, "DatabasePath", str(values["DatabasePath"]), is_created=True)
+        return root_only_directory(trial, "DatabasePath", str(values["DatabasePath"]))
 
     def start(self) -> None:
         """Write the configuration and start Kea."""
         directory = data_directory(self.resource, self.text("DatabasePath"), mode=0o750)
+        require_root_only("DatabasePath", directory)
         of_server, of_cleanup = _denials(directory, runtime_directory(self.resource))
         if of_server:
             raise ClusterError("not-ready", "; ".join(filter(None, (of_server, of_cleanup))))

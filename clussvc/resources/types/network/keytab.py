@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-import os
+import contextlib
 import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.paths import on_disk
-from clussvc.resources.types.base import Finished, Resource
+from clussvc.resources.types.base import Finished, Resource, update_warning
 
 KINIT_TIMEOUT_MS: Final = 30_000
 NETBIOS_MAX: Final = 15
@@ -46,7 +47,9 @@ class Keytab:
 
     def principals(self) -> list[str]:
         """Return the principals that have keys in the file. Raises ClusterError."""
-        if not os.path.exists(self.path):
+        if reason := self.path.redirection():
+            raise ClusterError(NO_IDENTITY, f"Keytab: {reason}")
+        if not _is_file(self.path):
             raise ClusterError(
                 NO_IDENTITY,
                 f"the keytab {self.path} does not exist: join the domain first, or correct Keytab; if the file is on a "
@@ -75,7 +78,7 @@ class Keytab:
     def run(self, words: Sequence[str], tickets: Path | None = None, limit_ms: int = KINIT_TIMEOUT_MS) -> Finished:
         """Run a Kerberos program with a ticket cache that is never the node's. Raises ClusterError."""
         environment = {"KRB5CCNAME": f"FILE:{tickets}" if tickets else "MEMORY:", "LC_ALL": "C"}
-        if os.path.exists(settings := self.path.with_name("krb5.conf")):
+        if settings := trusted_configuration(self._resource, self.path):
             environment["KRB5_CONFIG"] = str(settings)
         try:
             return self._resource.run(words, environment=environment, limit_ms=limit_ms)
@@ -83,6 +86,22 @@ class Keytab:
             if error.code == "program-not-found":
                 raise ClusterError(error.code, missing_program(words[0])) from error
             raise
+
+
+def trusted_configuration(resource: Resource, keytab: GuardedPath) -> GuardedPath | None:
+    """Return the ``krb5.conf`` beside a keytab, unless another user can change it: it can make root load libraries."""
+    path = keytab.with_name("krb5.conf")
+    exists = _is_file(path)
+    exposure = path.exposure() if exists else ""
+    warning = exposure and f"{path} is ignored, because {exposure}: move it and the keytab to a directory of root"
+    update_warning(resource, "krb5.conf", warning)
+    return path if exists and not exposure else None
+
+
+def _is_file(path: GuardedPath) -> bool:
+    with contextlib.suppress(OSError):
+        return path.is_file()
+    return False
 
 
 def missing_program(program: str) -> str:

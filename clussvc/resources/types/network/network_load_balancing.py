@@ -24,9 +24,9 @@ import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
-from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.net.mtu import require_mtu
 from clussvc.linux.net.rtnetlink import links
 from clussvc.model.errors import ClusterError
@@ -450,4 +450,4 @@ def _undo(record: Mapping[str, Any]) -> None:
         # An earlier release recorded the previous values here.
         sysctl.restore_settings(record["settings"])
     else:
-        sysctl.release_settings(Path(record["folder"]), record["holder"])
+        sysctl.release_settings(GuardedPath(record["folder"]), record["holder"])

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import contextlib
 import importlib
-import os
 import queue
 import shutil
 import threading
@@ -392,7 +391,7 @@ class NetworkName(ResourceType):
     def _keytab_version(self) -> tuple[int, int] | None:
         if self._secure:
             with contextlib.suppress(OSError, ClusterError):
-                found = os.stat(on_disk(self.resource, text_property(self.resource, "Keytab")))
+                found = on_disk(self.resource, text_property(self.resource, "Keytab")).stat()
                 return found.st_ino, found.st_mtime_ns
         return None
 

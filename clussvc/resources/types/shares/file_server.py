@@ -12,14 +12,14 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Iterable, Mapping, Sequence
-from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.hooks.results import HostNeeds, Verdict
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses
-from clussvc.resources.sdk.server_checks import missing_directory
+from clussvc.resources.sdk.server_checks import root_only_directory
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.config_check import Trial
@@ -92,7 +92,7 @@ class FileServer(ResourceType):
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Check that a running server could start again with this state directory, and run ``testparm``."""
-        problems = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        problems = root_only_directory(trial, "StateFolder", str(values["StateFolder"]))
         problems = problems or member.check_change(values, trial)
         return problems or server_options.check_config(values, trial)
 
@@ -149,7 +149,7 @@ class FileServer(ResourceType):
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Remove the server's run directory. Its processes were killed with the resource."""
-        SmbServer(Path(record["folder"])).remove()
+        SmbServer(GuardedPath(record["folder"])).remove()
 
     def _stop(self, grace_ms: int) -> None:
         server, self._server = self._server, None

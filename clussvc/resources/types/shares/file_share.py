@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.storage.mounts import Mount, mount_over
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -137,7 +138,9 @@ class FileShare(ResourceType):
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
-        self._path: Path | None = None
+        self._path: GuardedPath | None = None
+        self._redirection = ""
+        """Why the share is closed to clients: a user has replaced its directory by a link to something else."""
         self._given: dict[str, PropertyValue] | None = None
         self._complete: dict[str, PropertyValue] = {}
         self._server: SmbServer | None = None
@@ -188,6 +191,8 @@ class FileShare(ResourceType):
         has_new_list = server.get("Domain") and "security" in map(str.casefold, trial.changed)
         if has_new_list and (unknown := accounts.invisible_accounts(values)):
             return [f"Security: {each}" for each in unknown]
+        if directory is not None and trial.online and (reason := GuardedPath(directory).redirection()):
+            return [f"Path: {reason}"]
         if trial.online:
             problems = [
                 *checks.obstacles(lines.with_server(values, server), directory),
@@ -209,10 +214,12 @@ class FileShare(ResourceType):
         with server.shares.starting(self.resource.id):
             self._start(server)
         self._reload_server(server)
+        self._warn_of_redirection()
 
     def _start(self, server: SmbServer) -> None:
         directory, unknown = self._directory(), _unknown_accounts(self._values(), in_domain=self._in_domain())
-        if not directory.is_dir() and not self._was_served():
+        self._check_redirection()
+        if not self._has_directory() and not self._was_served():
             raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct Path")
         if reason := smb_conf.problem_with_path(str(directory)):  # The path now includes the mount point.
             raise ClusterError("bad-property", f"Path is {str(directory)!r}: {reason}")
@@ -236,6 +243,24 @@ class FileShare(ResourceType):
         with contextlib.suppress(OSError):  # The disk may be full.
             if (marker := self._marker()) is not None and not marker.exists():
                 marker.touch()
+
+    def _check_redirection(self) -> bool:
+        """Check the links in Path, and return whether the result has changed. Raises ClusterError.
+
+        Like the loss of a directory that was shared, a client's link must not make the group fail over.
+        """
+        before, self._redirection = self._redirection, self._directory().redirection()
+        if self._redirection and not self._was_served():
+            raise ClusterError("unsafe-path", f"Path: {self._redirection}")
+        return self._redirection != before
+
+    def _warn_of_redirection(self) -> None:
+        update_warning(self.resource, "link", self._redirection and f"the share is closed: {self._redirection}")
+
+    def _has_directory(self) -> bool:
+        with contextlib.suppress(UnsafePathError):  # The next check reports a link that has just been made.
+            return not self._redirection and self._directory().is_dir()
+        return False
 
     def _remember(self, server: SmbServer) -> None:
         self.resource.remember({"folder": str(server.directory), "resource": self.resource.id})
@@ -301,7 +326,8 @@ class FileShare(ResourceType):
         server = self._server
         if server is None or not server.shares.has(self.resource.id):
             return False
-        if self._directory().is_dir():
+        links_changed = self._check_redirection()
+        if self._redirection or self._has_directory():
             self.resource.clear_warning("folder")
         elif self._was_served():
             self.resource.raise_warning(
@@ -310,9 +336,11 @@ class FileShare(ResourceType):
         else:
             self.resource.log_error(f"the directory {self._directory()} is gone")
             return False
-        if self._resolve_accounts(thorough=False) or self._subdirectories() != self._shared_subdirectories:
+        accounts_changed = self._resolve_accounts(thorough=False)
+        if links_changed or accounts_changed or self._subdirectories() != self._shared_subdirectories:
             self._publish()
         self._reload_server(server)
+        self._warn_of_redirection()
         self._warn_of_unshared(server)
         self._warn_of_other_resources(server)
         return True
@@ -353,8 +381,8 @@ class FileShare(ResourceType):
 
     def is_alive(self) -> bool:
         """Check that the directory is readable and that the share's own server replies. A File Server checks itself."""
-        with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # looks_alive handles these.
-            os.listdir(self._directory())
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError, UnsafePathError):  # looks_alive handles these.
+            self._directory().iterdir()
         if self._resolve_accounts(thorough=True):
             self._publish()
         return self.looks_alive() and (self._user is None or self._user.check_server())
@@ -362,7 +390,7 @@ class FileShare(ResourceType):
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Remove the share from a server that still runs, or remove the run directory of one that does not."""
-        server = SmbServer(Path(record["folder"]))
+        server = SmbServer(GuardedPath(record["folder"]))
         server.remove()
         server.remove_shares(record["resource"], run_control_standalone)
 
@@ -394,6 +422,8 @@ class FileShare(ResourceType):
             else:
                 sections[shown] = directory / name
         further = lines.share_lines(values, server.shares.options(), functools.partial(_is_installed, server))
+        if self._redirection:
+            further = [*further, "available = no"]
         access = values if self._domain_access is None else self._domain_access.translate(values)
         written = {name: smb_conf.section(name, str(path), access, further) for name, path in sections.items()}
         try:
@@ -409,12 +439,12 @@ class FileShare(ResourceType):
         server.shares.reload_if_due(lambda: server.reload(run_control))
 
     def _subdirectories(self) -> tuple[str, ...]:
-        if not (self.resource.properties.get("ShareSubDirs") and self._directory().is_dir()):
+        if not (self.resource.properties.get("ShareSubDirs") and self._has_directory()):
             return ()
         snapshots = lines.snapshot_directory(self._values(), self._server.shares.options() if self._server else {})
         return tuple(sorted(name for name in _directories_in(self._directory()) if name != snapshots))
 
-    def _directory(self) -> Path:
+    def _directory(self) -> GuardedPath:
         self._path = self._path or on_disk(self.resource, text_property(self.resource, "Path"))
         return self._path
 
@@ -472,8 +502,8 @@ def _name_conflict(trial: Trial, name: str, directory: Path | None) -> list[str]
     return []
 
 
-def _directories_in(directory: Path) -> Iterator[str]:
-    with os.scandir(directory) as found:
+def _directories_in(directory: GuardedPath) -> Iterator[str]:
+    with directory.pinned() as pinned, os.scandir(pinned) as found:  # unguarded: a pinned directory
         for each in found:
             # A symbolic link, which users can make, could lead anywhere on the node.
             if each.is_dir(follow_symlinks=False) and not each.name.startswith(".") and each.name not in NOT_SHARED:

@@ -7,14 +7,16 @@ import fcntl
 import functools
 import os
 import re
+import stat
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, Self
 
 from clussvc.linux.files import locked_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.jobs import Job, job
+from clussvc.resources.sdk.paths import require_root_only
 from clussvc.resources.types.shares.domain import joining, keytab, membership
 from clussvc.resources.types.shares.domain.accounts import invisible_accounts
 from clussvc.resources.types.shares.domain.controllers import find_controller, require_free_name
@@ -22,7 +24,7 @@ from clussvc.resources.types.shares.domain.membership import Membership
 from clussvc.resources.types.shares.domain.supervisor import check_trust, rejected
 from clussvc.resources.types.shares.domain.tools import Tools, last_line, missing_packages, temporary_tools
 from clussvc.resources.types.shares.smb_conf import problem_with_path
-from clussvc.resources.types.shares.smb_server import SOCKET_PATH_MAX
+from clussvc.resources.types.shares.smb_server import SOCKET_PATH_MAX, create_state
 from clussvc.resources.types.shares.values import domains
 
 Result = dict[str, Any]
@@ -50,17 +52,18 @@ class Server(Job):
             raise ClusterError("no-provider", "the server depends on no disk: add that dependency, or set StateFolder")
         if server.mount_point:
             # A process in the directory is killed when the disk is released, so no job outlasts the ownership.
-            os.chdir(server.mount_point)
-            if not os.path.ismount("."):
+            with GuardedPath(server.mount_point).pinned() as pinned:
+                os.chdir(pinned)  # unguarded: a pinned directory
+            if not os.path.ismount("."):  # unguarded: the same directory
                 raise ClusterError(
                     "not-online", f"{server.mount_point} is not mounted: start the disk, and repeat this"
                 )
         return server
 
     @property
-    def state(self) -> Path:
+    def state(self) -> GuardedPath:
         """The StateFolder."""
-        return Path(os.path.normpath(os.path.join(self.mount_point, str(self.values["StateFolder"]))))
+        return GuardedPath(os.path.normpath(os.path.join(self.mount_point, str(self.values["StateFolder"]))))
 
     @property
     def settings(self) -> domains.DomainSettings:
@@ -77,6 +80,7 @@ class Server(Job):
     def running_tools(self) -> Tools:
         """Return the tools that use the server's winbindd. Raises ClusterError."""
         self.member()
+        require_root_only("StateFolder", self.state)
         tools = Tools((self.state / "smb.conf").resolve().parent)
         if not tools.private.exists():
             remedy = "start it with 'cluster resource start', or restart it if it is online"
@@ -95,7 +99,8 @@ def check(node: Candidate) -> Result:
 
 
 @contextlib.contextmanager
-def _exclusively(state: Path) -> Iterator[None]:
+def _exclusively(state: GuardedPath) -> Iterator[None]:
+    require_root_only("StateFolder", state)
     with contextlib.ExitStack() as stack:
         (state / "jobs").mkdir(0o700, exist_ok=True)
         try:
@@ -123,8 +128,7 @@ def _join(
         raise ClusterError(
             "bad-state-folder", f"Samba cannot create its sockets in {state}: choose a shorter, plain path"
         )
-    for directory in (state, state / "private", state / "state"):
-        directory.mkdir(0o700, exist_ok=True)
+    create_state(state)
     with _exclusively(state):
         plan = joining.planned(state, wanted, remap_ids=remap_ids)
         with joining.connect(state, plan, wanted.controllers, writable=True) as connection:
@@ -248,23 +252,34 @@ def _identify(server: Server, account: str) -> Result:
     return {"account": name, "kind": "user" if is_user else "group", "sid": found[1], "id": int(number)}
 
 
+def _lets_replace_entries(kind: str, mode: int | None) -> bool:
+    """Return whether a user as the owner, or this mode, lets others replace what root has in a directory."""
+    is_shared = mode is not None and mode & (stat.S_IWGRP | stat.S_IWOTH) and not mode & stat.S_ISVTX
+    return kind == "user" or bool(is_shared)
+
+
 @_on_owner(name="chown")
 def _chown(server: Server, account: str, directory: str, mode: int | None, create: bool) -> Result:
-    found, root = _identify(server, account), Path(server.mount_point or "/")
-    path = Path(os.path.normpath(root / directory))
+    found, root = _identify(server, account), GuardedPath(server.mount_point or "/")
+    path = GuardedPath(os.path.normpath(root / directory))
     if not server.mount_point or not path.is_relative_to(root):
         raise ClusterError("bad-argument", f"{path} is not on the server's disk: choose a directory there")
     if path.is_relative_to(server.state):
         raise ClusterError("bad-argument", f"{path} holds the server's passwords and keys: choose another directory")
+    if server.state.is_relative_to(path) and _lets_replace_entries(found["kind"], mode):
+        raise ClusterError(
+            "bad-argument", f"{account} could replace {server.state} in {path}: choose a directory beside it"
+        )
     with contextlib.ExitStack() as stack:
-        handle = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
+        # unguarded: a pinned directory
+        handle = os.open(stack.enter_context(root.pinned()), os.O_RDONLY | os.O_DIRECTORY)
         stack.callback(os.close, handle)
         try:
             for name in path.relative_to(root).parts:
                 if create:
                     with contextlib.suppress(FileExistsError):
-                        os.mkdir(name, 0o755, dir_fd=handle)
-                # Users can make symbolic links, which could lead anywhere on the node.
+                        os.mkdir(name, 0o755, dir_fd=handle)  # unguarded: one name, by descriptor
+                # unguarded: no link is followed, because a user's could lead anywhere on the node
                 handle = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=handle)
                 stack.callback(os.close, handle)
         except FileNotFoundError:

@@ -17,13 +17,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage.mounts import mount_at
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.sdk.paths import addresses, on_disk
+from clussvc.resources.sdk.paths import addresses, create_root_only, on_disk
 from clussvc.resources.sdk.server import current_values
-from clussvc.resources.sdk.server_checks import missing_directory
+from clussvc.resources.sdk.server_checks import missing_directory, root_only_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource
 from clussvc.resources.types.config_check import Trial
@@ -43,7 +44,7 @@ from clussvc.resources.types.shares.nfs.rpc import NFS_PORT
 
 PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
 CONTROL: Final = Path("/proc/fs/nfsd")
-PIPES: Final = Path("/run/rpc_pipefs")
+PIPES: Final = GuardedPath("/run/rpc_pipefs")
 ALREADY_RUNNING: Final = (
     "the kernel's NFS server is already running on this node: keep groups with a Kernel NFS Share on different "
     "nodes, and stop the node's own server ('systemctl disable --now nfs-server nfsdcld')"
@@ -133,7 +134,7 @@ class KernelNFSShare(NfsType):
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Check that the directories of a running resource exist, and the names of the clients."""
         names = check_names(trial, [_rules(values)]) if {"Access", "Clients"} & set(trial.changed) else []
-        state = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        state = root_only_directory(trial, "StateFolder", str(values["StateFolder"]))
         return [*missing_directory(trial, "Path", str(values.get("Path") or "")), *state, *names]
 
     def online(self) -> None:
@@ -146,7 +147,7 @@ class KernelNFSShare(NfsType):
             raise ClusterError("not-ready", problems[0])
         directory = self._directory()
         state = on_disk(self.resource, str(values["StateFolder"]))
-        state.mkdir(mode=0o700, exist_ok=True)
+        create_root_only("StateFolder", state)
         self.resource.remember({})
         self._names = ClientNames(state)
         self._export(directory, values, anew=True)
@@ -212,9 +213,11 @@ class KernelNFSShare(NfsType):
 
     def _directory(self) -> Path:
         directory = on_disk(self.resource, str(self.resource.properties["Path"]))
+        if reason := directory.redirection():
+            raise ClusterError("unsafe-path", f"Path: {reason}")
         if not directory.is_dir():
             raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct the path")
-        return directory
+        return directory.checked_target()
 
     def _run(self, *argv: str, host_name: str = "") -> None:
         done = self.resource.run(argv, host_name=host_name)

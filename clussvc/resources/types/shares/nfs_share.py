@@ -25,19 +25,21 @@ from typing import ClassVar, Final
 
 from clussvc.linux import without_ipv6
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage.mounts import mount_over
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
-from clussvc.resources.sdk.paths import addresses, on_disk, private_run_directory
+from clussvc.resources.sdk.paths import addresses, create_root_only, on_disk, private_run_directory, require_root_only
 from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS, current_values
-from clussvc.resources.sdk.server_checks import missing_directory
+from clussvc.resources.sdk.server_checks import missing_directory, root_only_directory
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource, update_warning
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.network.keytab import trusted_configuration
 from clussvc.resources.types.shares import preload
 from clussvc.resources.types.shares.domain.member import repair_namespaces, require_visible
 from clussvc.resources.types.shares.domain.tools import Tools
@@ -130,7 +132,7 @@ class NFSShare(NfsType):
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Check the versions, the names of clients, the settings, and a running resource's directories and keytab."""
         properties = parse(values)
-        problems = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        problems = root_only_directory(trial, "StateFolder", str(values["StateFolder"]))
         for index, path in enumerate(properties.paths.values()):
             name = "FurtherShares" if index else "Path"
             if not trial.changed or name in trial.changed:
@@ -244,9 +246,10 @@ class NFSShare(NfsType):
         others.
         """
         shares = self._shares()
-        present = {name: path for name, path in shares.items() if path.is_dir()}
+        present = {name: path for name, path in shares.items() if _can_export(path)}
         if not present:
-            self.resource.log_error(f"the directory {next(iter(shares.values()))} is gone")
+            first = next(iter(shares.values()))
+            self.resource.log_error(first.redirection() or f"the directory {first} is gone")
             return False
         if present.keys() != {each.name for each in self._exports}:
             self._apply(self._assign(self._available_shares()))
@@ -281,19 +284,21 @@ class NFSShare(NfsType):
         self._names.refresh(lists)
         self._names.report(self.resource, lists)
 
-    def _keytab(self) -> Path | None:
+    def _keytab(self) -> GuardedPath | None:
         path = self._properties().keytab
         return on_disk(self.resource, path) if path else None
 
     def _prepare_kerberos(self) -> dict[str, str]:
         """Write the configuration of the id mapping, and return the server's environment variables for Kerberos."""
         keytab, directory = self._keytab(), private_run_directory(self.resource)
+        if keytab is not None and (reason := keytab.redirection()):
+            raise ClusterError("unsafe-path", f"Keytab: {reason}")
         self._realms = ()
         with contextlib.suppress(ValueError):  # The health check reports it.
             self._realms = kerberos.service_realms(keytab) if keytab else ()
         mapping = kerberos.idmap_configuration(self._properties().idmap_domain, self._realms, joined=bool(self._domain))
         write_atomically(directory / IDMAP_FILE, mapping.encode(), mode=0o600)
-        return kerberos.prepare(keytab, directory) if keytab else {}
+        return kerberos.prepare(directory, trusted_configuration(self.resource, keytab)) if keytab else {}
 
     def _check_keytab(self) -> None:
         keytab = self._keytab()
@@ -312,35 +317,44 @@ class NFSShare(NfsType):
     def _properties(self) -> ServerProperties:
         return parse(current_values(self))
 
-    def _shares(self) -> dict[str, Path]:
+    def _shares(self) -> dict[str, GuardedPath]:
         return {name: on_disk(self.resource, path) for name, path in self._properties().paths.items()}
 
-    def _state(self) -> Path:
+    def _state(self) -> GuardedPath:
         return on_disk(self.resource, str(current_values(self)["StateFolder"]))
 
-    def _available_shares(self) -> dict[str, Path]:
+    def _export_ids(self) -> ExportIds:
+        if self._state().exists(follow_symlinks=False):
+            require_root_only("StateFolder", self._state())
+        return self._unsaved or ExportIds(self._state())
+
+    def _available_shares(self) -> dict[str, GuardedPath]:
         """Return the shares whose directories exist.
 
         A missing directory is an error, unless it was exported before and at least one other still exists.
         """
-        shares, ids = self._shares(), self._unsaved or ExportIds(self._state())
-        present = {name: path for name, path in shares.items() if path.is_dir()}
+        shares, ids = self._shares(), self._export_ids()
+        present = {name: path for name, path in shares.items() if _can_export(path)}
         for name, path in shares.items():
             if name in present:
                 continue
             if not present or not ids.knows(name, path):
+                if reason := path.redirection():
+                    raise ClusterError("unsafe-path", reason)
                 raise ClusterError("folder-not-found", f"there is no directory {path}: create it, or correct the path")
-        gone = ", ".join(f"{path} (/{name})" for name, path in shares.items() if name not in present)
+        gone = ", ".join(
+            f"{path.redirection() or path} (/{name})" for name, path in shares.items() if name not in present
+        )
         warning = gone and f"these directories are gone, and will be exported when they return: {gone}"
         update_warning(self.resource, "folders", warning)
         return present
 
     def _assign(self, shares: Mapping[str, Path]) -> tuple[Export, ...]:
-        self._state().mkdir(mode=0o700, exist_ok=True)
         if self._domain is not None:
             for path in (self._state(), *shares.values()):
                 require_visible(self._domain, path)
-        ids = self._unsaved or ExportIds(self._state())
+        create_root_only("StateFolder", self._state())
+        ids = self._export_ids()
         exports = ids.assign(shares)
         try:
             ids.save()
@@ -394,6 +408,13 @@ class NFSShare(NfsType):
 
     def _last_error(self) -> str:
         return last_error(self.resource.last_output(LOG_BYTES))
+
+
+def _can_export(path: GuardedPath) -> bool:
+    """Return whether this is a directory. A client's link to something that the client does not control is none."""
+    with contextlib.suppress(UnsafePathError):
+        return not path.redirection() and path.is_dir()
+    return False
 
 
 def _maps_to_ipv6(address: str) -> bool:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 
 RECORD: Final = "share-names.json"
@@ -68,7 +69,7 @@ def choose(state: Path, online: Mapping[str, Sequence[tuple[str, str]]], before:
     rivals = [each for each in requests if each.name.casefold() in contested]
     for each in sorted(rivals, key=lambda each: (not each.configured, each.configured and each.key not in current)):
         # A resource that is not online keeps its names for as long as their directories exist.
-        if each.key in current or (each.resource not in online and os.path.isdir(directory(each))):
+        if each.key in current or (each.resource not in online and _is_directory(directory(each))):
             holders.setdefault(each.name.casefold(), directory(each))
     return holders
 
@@ -77,6 +78,12 @@ def configured(state: Path) -> dict[str, tuple[str, str]]:
     """Return the recorded ShareName and directory of each resource."""
     requests = (each for each in _read(state / RECORD) if each.configured)
     return {each.resource: (each.name, os.path.normpath(f"{state}/{each.path}")) for each in requests}
+
+
+def _is_directory(path: str) -> bool:
+    with contextlib.suppress(OSError):
+        return GuardedPath(path).is_dir()
+    return False
 
 
 def _is_kept(request: NameRequest, online: Collection[str], with_subfolders: Collection[str]) -> bool:

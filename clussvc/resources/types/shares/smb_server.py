@@ -21,7 +21,6 @@ import contextlib
 import fcntl
 import os
 import secrets
-import shutil
 import signal
 import struct
 import subprocess
@@ -31,12 +30,13 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import read_or_empty
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.sdk.listening import require_free
-from clussvc.resources.sdk.paths import addresses, link_from_disk, node_run_directory, on_disk
+from clussvc.resources.sdk.paths import addresses, create_root_only, link_from_disk, node_run_directory, on_disk
 from clussvc.resources.sdk.tcp_check import first_reply
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Process, Resource, text_property
@@ -44,6 +44,7 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares import preload
 from clussvc.resources.types.shares.domain.member import Member, member_of
+from clussvc.resources.types.shares.domain.tools import linked_run_directory
 from clussvc.resources.types.shares.smb_conf import global_section, problem_with_path
 from clussvc.resources.types.shares.smb_options import lock_directory
 from clussvc.resources.types.shares.smb_options.identity import keep_sid, last_name
@@ -79,9 +80,10 @@ class SmbServer:
     """A Samba server, identified by its run directory."""
 
     def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        self.settings = directory / "smb.conf"
-        self.shares = table_of(directory)
+        # unguarded: the run directory is root's own, and hundreds of shares use it at each failover
+        self.directory = Path(directory)
+        self.settings = self.directory / "smb.conf"
+        self.shares = table_of(self.directory)
         self._claim = -1
         """Descriptor that locks the directory. The resource that runs the server holds it until it stops or its monitor
         dies.
@@ -187,7 +189,7 @@ class SmbServer:
             os.close(claim)
         # Deleting is slow on some disks, and a group may be waiting.
         for each in (aside, locks):
-            threading.Thread(target=shutil.rmtree, args=(each, True), daemon=True).start()
+            threading.Thread(target=_remove_tree, args=(each,), daemon=True).start()
 
     def _is_claimed(self) -> bool:
         """Try to lock the directory. Return False if it is missing or locked by another resource, as happens when all
@@ -196,7 +198,7 @@ class SmbServer:
         if self._claim >= 0:
             return True
         with contextlib.suppress(BlockingIOError, FileNotFoundError), contextlib.ExitStack() as unless_ours:
-            opened = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
+            opened = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)  # unguarded: root's run directory
             unless_ours.callback(os.close, opened)
             fcntl.flock(opened, fcntl.LOCK_EX | fcntl.LOCK_NB)
             # The previous holder may have renamed it meanwhile.
@@ -205,7 +207,7 @@ class SmbServer:
                 self._claim = opened
         return self._claim >= 0
 
-    def _make_directories(self, state: Path) -> None:
+    def _make_directories(self, state: GuardedPath) -> None:
         reason = problem_with_path(str(state))
         if not state.parent.is_dir():
             reason = f"the directory {state.parent} does not exist"
@@ -213,15 +215,14 @@ class SmbServer:
             reason = "the path is too long for the sockets that Samba creates there"
         if reason:
             raise ClusterError("bad-state-folder", f"StateFolder is {str(state)!r}: {reason}")
-        for directory in (state, state / "private", state / "state"):
-            directory.mkdir(mode=0o700, exist_ok=True)
+        create_state(state)
         # A killed monitor may have left renamed directories.
         for left in self.directory.parent.glob(f".{self.directory.name}-*"):
-            shutil.rmtree(left, ignore_errors=True)
+            _remove_tree(left)
         self.settings.unlink(missing_ok=True)
         (self.directory / "holders").unlink(missing_ok=True)
-        shutil.rmtree(self.directory / "domain", ignore_errors=True)
-        shutil.rmtree(self.directory / "shares", ignore_errors=True)
+        _remove_tree(self.directory / "domain")
+        _remove_tree(self.directory / "shares")
         (self.directory / "shares").mkdir(mode=0o755)
 
     # --- for the shares -----------------------------------------------------------------------------------------------
@@ -246,7 +247,13 @@ class SmbServer:
         return ["smbcontrol", "-s", str(self.settings), "smbd", *message]
 
 
-def state_of(resource: Resource) -> Path:
+def create_state(state: GuardedPath) -> None:
+    """Create a state directory if it is missing. Raises ClusterError if another user could change it."""
+    for directory in (state, state / "private", state / "state"):
+        create_root_only("StateFolder", directory)
+
+
+def state_of(resource: Resource) -> GuardedPath:
     """Return the state directory of the server that a resource would start."""
     return on_disk(resource, text_property(resource, "StateFolder") or str(STATE_DIRECTORY.default))
 
@@ -262,7 +269,8 @@ def server_at(resource: Resource) -> SmbServer:
 def running_server(trial: Trial, state_folder: object) -> SmbServer | None:
     """Return the server with this StateFolder if it runs on the node that checks a change."""
     state = trial.path_on_disk(str(state_folder or STATE_DIRECTORY.default))
-    server = SmbServer((state / "smb.conf").resolve().parent) if state is not None else None
+    directory = linked_run_directory(state) if state is not None else None
+    server = SmbServer(directory) if directory is not None else None
     return server if server is not None and server.exists else None
 
 
@@ -280,6 +288,10 @@ def run_control_standalone(argv: Sequence[str]) -> None:
     """Run smbcontrol without a resource, for ``clean``. Errors are ignored: an unresponsive server has no clients."""
     with contextlib.suppress(OSError, subprocess.SubprocessError):
         subprocess.run(argv, timeout=CONTROL_TIMEOUT_S, check=False, capture_output=True, stdin=subprocess.DEVNULL)
+
+
+def _remove_tree(directory: Path) -> None:
+    GuardedPath(directory).remove_tree(ignore_errors=True)
 
 
 def _last_line(log: Path) -> str:

@@ -20,6 +20,7 @@ from typing import Any, Final, TypeVar, cast
 from urllib.parse import quote, unquote
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.linux.wakeup import Wakeup
 from clussvc.model.errors import ClusterError
@@ -102,9 +103,9 @@ class ShareTable:
             raise
 
     @property
-    def state(self) -> Path:
+    def state(self) -> GuardedPath:
         """The server's state directory."""
-        return Path(setting((self._directory / "global").read_text(), "state directory")).parent
+        return GuardedPath(setting((self._directory / "global").read_text(), "state directory")).parent
 
     def options(self) -> Values:
         """Return the features and Settings of the File Server that are in effect."""
@@ -147,14 +148,14 @@ class ShareTable:
     def withdraw(self, resource: str) -> list[str]:
         """Remove the sections of a resource, and return the names that were served."""
         with self._lock, self._files_locked():
-            os.unlink(self._file(resource))
+            os.unlink(self._file(resource))  # unguarded: root's run directory
             names = [name for name, text in self._sections.pop(resource, {}).items() if self._served.get(name) == text]
             self._write_smb_conf()
         return names
 
     def has(self, resource: str) -> bool:
         """Return whether the server has the shares of that resource."""
-        return os.path.exists(self._file(resource))
+        return os.path.exists(self._file(resource))  # unguarded: root's run directory
 
     def configured(self) -> dict[str, str]:
         """Return the section of each ShareName, by that name in folded case."""
@@ -220,7 +221,7 @@ class ShareTable:
             owner = owners.setdefault(next(iter(change.sections)).casefold(), change.resource)
             change.is_refused = owner != change.resource
             if not change.is_refused:
-                with open(self._file(change.resource), "wb", opener=private) as file:
+                with open(self._file(change.resource), "wb", opener=private) as file:  # unguarded: root's run directory
                     file.write("".join(change.sections.values()).encode())
                 self._sections[change.resource] = change.sections
         if self._holders or not all(map(self._is_on_record, changes)):

@@ -8,12 +8,12 @@ from __future__ import annotations
 import re
 import socket
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 
-DIRECTORY: Final = Path("/run/clussvc-bgp")
+DIRECTORY: Final = GuardedPath("/run/clussvc-bgp")
 SOCKET: Final = DIRECTORY / "bird.ctl"
 CONFIG: Final = DIRECTORY / "bird.conf"
 ROUTES: Final = DIRECTORY / "routes"

@@ -162,7 +162,7 @@ class BgpSpeaker(ServerType):
         text = speaker_config(self.values, self.resource.node_name, _sources(self.values))
         control.make_directories()
         write_atomically(control.CONFIG, text.encode(), mode=0o640)
-        os.chown(control.CONFIG, -1, _group_id())
+        os.chown(control.CONFIG, -1, _group_id())  # unguarded: BIRD cannot write to this directory
 
 
 def _group_id() -> int:

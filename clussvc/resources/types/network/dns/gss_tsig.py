@@ -8,7 +8,6 @@ See docs/decisions/network-services.md.
 from __future__ import annotations
 
 import re
-import shutil
 import tempfile
 from pathlib import Path
 from typing import Final
@@ -20,6 +19,7 @@ from dns.rcode import Rcode
 from dns.rrset import RRset
 from dns.update import UpdateMessage
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.network.dns.zones import Zones
 from clussvc.resources.types.network.keytab import CLOCK_REMEDY, Keytab, explain
@@ -40,7 +40,8 @@ class Session:
     def __init__(self, keytab: Keytab, parent: Path) -> None:
         """The tickets are kept in a private directory below ``parent``."""
         self._keytab = keytab
-        self._directory = Path(tempfile.mkdtemp(prefix="kerberos-", dir=parent))
+        # unguarded: the parent is root's run directory
+        self._directory = GuardedPath(tempfile.mkdtemp(prefix="kerberos-", dir=parent))
         self.principal = ""
 
     def log_in(self) -> None:
@@ -56,7 +57,7 @@ class Session:
 
     def close(self) -> None:
         """Destroy the tickets."""
-        shutil.rmtree(self._directory, ignore_errors=True)
+        self._directory.remove_tree(ignore_errors=True)
 
 
 class SecureZones(Zones):

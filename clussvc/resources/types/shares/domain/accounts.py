@@ -22,7 +22,7 @@ from clussvc.resources.types.base import Finished, Resource, update_warning
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.domain.member import read_findings
-from clussvc.resources.types.shares.domain.tools import Tools
+from clussvc.resources.types.shares.domain.tools import ETC, Tools, linked_run_directory
 
 SIDS: Final = "account-sids.json"
 LOOKUP_TIMEOUT_MS: Final = 3_000
@@ -44,7 +44,7 @@ def domain_accounts(values: Values) -> list[str]:
     return [who for who in (*access.readers, *access.writers, *access.denied) if is_domain_account(who)]
 
 
-def invisible_accounts(values: Values, etc: Path = Path("/etc")) -> list[str]:
+def invisible_accounts(values: Values, etc: Path = ETC) -> list[str]:
     """Report the other accounts of Security that a joined server would not know, such as those of SSSD or LDAP."""
     access, problems = smb_conf.access_of(values), []
     for names, file, mark in ((access.users, etc / "passwd", ""), (access.groups, etc / "group", "@")):
@@ -76,7 +76,10 @@ def look_up(tools: Tools, names: Iterable[str], run: Run) -> dict[str, str]:
 
 def check_change(values: Values, trial: Trial, state: Path | None) -> list[str]:
     """Return the problems with the new domain accounts in a share's list, if its server runs here and is joined."""
-    if state is None or not (tools := Tools((state / "smb.conf").resolve().parent)).private.exists():
+    if state is None or (directory := linked_run_directory(state)) is None:
+        return []
+    tools = Tools(directory)
+    if not tools.private.exists():
         return []
     if "security" not in map(str.casefold, trial.changed):
         return []

@@ -144,7 +144,7 @@ def join(
     return is_kept, notes
 
 
-def id_conflicts(mapping: IdMapping, etc: Path = Path("/etc")) -> Iterator[str]:
+def id_conflicts(mapping: IdMapping, etc: Path = samba.ETC) -> Iterator[str]:
     """Yield a note for each range that contains the IDs of this node's local users or groups."""
     lines = [line for file in ("passwd", "group") for line in (etc / file).read_text(errors="replace").splitlines()]
     rows = [row for line in lines if len(row := line.split(":")) > 2 and row[2].isdecimal() and int(row[2]) != NOBODY]

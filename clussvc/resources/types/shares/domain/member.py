@@ -204,10 +204,11 @@ def require_visible(tools: Tools, path: Path) -> None:
         return
     try:
         root = f"/proc/{int((tools.directory / SMBD_PID).read_text())}/root"
-        own, _ = path.stat(), os.stat(root)
+        own, _ = path.stat(), os.stat(root)  # unguarded: a link of /proc
     except (OSError, ValueError):
         return  # Other checks report a missing directory or server.
     with contextlib.suppress(OSError):
+        # unguarded: a link of /proc, and only identities are compared
         if os.path.samestat(own, os.stat(f"{root}{path.resolve()}")):
             return
     raise ClusterError(

@@ -29,7 +29,7 @@ def command(directory: os.PathLike[str], action: str, *words: str) -> list[str]:
 
 def replacements(directory: str) -> list[tuple[str, str]]:
     """Return each file or directory, with the path that it replaces."""
-    with open(f"{directory}/mounts", encoding="utf-8") as file:
+    with open(f"{directory}/mounts", encoding="utf-8") as file:  # unguarded: root's run directory
         return [(f"{directory}/{name}", path) for name, path in map(str.split, file)]
 
 
@@ -37,9 +37,10 @@ def is_intact(directory: str, pid: int) -> bool:
     """Return whether a process still sees the replacements. The kernel drops one when the node deletes that path."""
     try:
         return all(
+            # unguarded: root's run directory and system files
             os.path.samefile(source, f"/proc/{pid}/root{os.path.realpath(path)}")
             for source, path in replacements(directory)
-            if os.path.isdir(source) or os.path.exists(path)
+            if os.path.isdir(source) or os.path.exists(path)  # unguarded: the same paths
         )
     except OSError:
         return False
@@ -78,16 +79,16 @@ def _enter_new(directory: str) -> None:
     for _, parent, point, _ in reversed(table):
         if parent in isolated:
             _LIBC.umount2(point, _DETACH)
-    with open(f"{directory}/hostname", "rb") as file:
+    with open(f"{directory}/hostname", "rb") as file:  # unguarded: root's run directory
         name = file.read()
     _check(_LIBC.sethostname(name, len(name)), "the host name")
 
 
 def _replace(directory: str) -> None:
     for source, path in replacements(directory):
-        if os.path.isdir(source):
-            os.makedirs(path, 0o755, exist_ok=True)
-        if os.path.exists(path) and not os.path.samefile(source, path):
+        if os.path.isdir(source):  # unguarded: root's run directory
+            os.makedirs(path, 0o755, exist_ok=True)  # unguarded: a system directory
+        if os.path.exists(path) and not os.path.samefile(source, path):  # unguarded: the same paths
             _mount(source, path, _BIND)
 
 

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process.tree import descendants, list_processes
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.shares.domain import keytab, membership
@@ -209,7 +210,7 @@ class Supervisor:
 def main(directory: str, state: str, *controllers: str) -> None:
     """Run the supervisor. SIGTERM kills its process group, because winbindd may be waiting for a dead controller."""
     signal.signal(signal.SIGTERM, lambda *_: os.killpg(0, signal.SIGKILL))
-    Supervisor(Tools(Path(directory)), Path(state), controllers).run()
+    Supervisor(Tools(GuardedPath(directory)), GuardedPath(state), controllers).run()
 
 
 if __name__ == "__main__":

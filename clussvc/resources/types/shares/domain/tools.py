@@ -17,9 +17,11 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import read_or_empty
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.syscalls import memfd_create
 from clussvc.resources.sdk.finished_command import FinishedCommand
+from clussvc.resources.sdk.paths import require_root_only
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.domain import namespace
 from clussvc.resources.types.shares.domain.membership import KRB5_CONF, Membership
@@ -28,6 +30,7 @@ from clussvc.resources.types.shares.values.domains import is_address
 
 SOCKET_DIRECTORY: Final = "/run/samba/winbindd"
 """Where the Samba of Debian, Ubuntu, Fedora, RHEL and SUSE looks for winbindd."""
+ETC: Final = GuardedPath("/etc")
 NSCD_DIRECTORY: Final = "/run/nscd"
 TIMEOUT_S: Final = 30.0
 TIMED_OUT: Final = 124
@@ -38,7 +41,7 @@ _NSS_MODULES: Final = ("lib*/libnss_winbind.so.2", "lib/*/libnss_winbind.so.2")
 def missing_packages() -> list[str]:
     """Return a sentence if this node cannot run a domain member."""
     found = list(missing(programs=("winbindd", "wbinfo", "net")))
-    if not any(any(Path(root).glob(pattern)) for root in ("/usr", "/") for pattern in _NSS_MODULES):
+    if not any(any(GuardedPath(root).glob(pattern)) for root in ("/usr", "/") for pattern in _NSS_MODULES):
         found.append("there is no library libnss_winbind on this node")
     packages = " and ".join(map(detect().package_hint, ("winbind", "libnss-winbind")))
     return [f"{'; '.join(found)}: install the packages {packages}"] if found else []
@@ -69,7 +72,7 @@ class Tools:
         """Create the files that replace the node's."""
         mounts = {"winbindd": SOCKET_DIRECTORY, "nsswitch.conf": "/etc/nsswitch.conf"}
         files = {"nsswitch.conf": _NSSWITCH, "hostname": member.computer.lower()}
-        if os.path.isdir(NSCD_DIRECTORY):
+        if GuardedPath(NSCD_DIRECTORY).is_dir():
             mounts["nscd"] = NSCD_DIRECTORY  # Its answers would be the node's.
         if servers := [each for each in controllers if is_address(each)]:
             # The node's DNS servers need not know this domain.
@@ -77,7 +80,7 @@ class Tools:
             files["resolv.conf"] = "".join(f"nameserver {each}\n" for each in servers) + "options timeout:2\n"
         # Samba looks its own name up, which must not wait for a DNS server that is down.
         mounts["hosts"] = "/etc/hosts"
-        files["hosts"] = f"127.0.1.1 {member.host_name} {member.computer}\n{read_or_empty(Path('/etc/hosts'))}\n"
+        files["hosts"] = f"127.0.1.1 {member.host_name} {member.computer}\n{read_or_empty(ETC / 'hosts')}\n"
         files["mounts"] = "".join(f"{name} {path}\n" for name, path in mounts.items())
         for directory in (self.private, self.private / "winbindd", self.private / "nscd"):
             directory.mkdir(exist_ok=True)
@@ -95,7 +98,7 @@ class Tools:
         """Run a program. Its output may hold keys, and goes to no file. After a timeout the status is TIMED_OUT."""
         environment = {**os.environ, **self.environment, "LC_ALL": "C.UTF-8"}
         # Samba reads the password more than once, so a pipe would not do.
-        with open(memfd_create("input"), "w+b") as stdin:
+        with os.fdopen(memfd_create("input"), "w+b") as stdin:
             if password:
                 stdin.write(f"{password}\n".encode())
                 stdin.seek(0)
@@ -119,11 +122,18 @@ class Tools:
         return self.run("net", f"--configfile={self.settings}", *words, password=password, timeout_s=timeout_s)
 
 
+def linked_run_directory(state: Path) -> GuardedPath | None:
+    """Return the run directory to which a StateFolder links; None if another user could have made that link."""
+    directory = GuardedPath(state)
+    return None if directory.exposure() else (directory / "smb.conf").resolve().parent
+
+
 @contextlib.contextmanager
 def temporary_tools(state: Path, member: Membership, controllers: Sequence[str]) -> Iterator[Tools]:
     """Yield tools that use the secrets in a StateFolder, whether its server runs or not. They have no winbindd."""
+    require_root_only("StateFolder", GuardedPath(state))
     with tempfile.TemporaryDirectory(prefix="clussvc-domain-", ignore_cleanup_errors=True) as directory:
-        tools = Tools(Path(directory))
+        tools = Tools(GuardedPath(directory))
         for name in ("lock", "cache", "ncalrpc"):
             (tools.directory / name).mkdir(0o755)
         text = global_section(member.computer, ["127.0.0.1"], 445, str(state), directory, member.smb_lines(controllers))

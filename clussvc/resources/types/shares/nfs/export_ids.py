@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 
 TABLE: Final = "exports.json"
@@ -51,7 +52,7 @@ class ExportIds:
                 f"the export ids in {state / TABLE} cannot be read ({error}): remove it; clients then mount again",
             ) from error
         for number, path, name in _OLD_EXPORT.findall(old):
-            key = self._key(name, Path(path))
+            key = self._key(name, GuardedPath(path))
             self._ids = {n: ("", "") if each == key else each for n, each in self._ids.items()} | {int(number): key}
 
     def knows(self, name: str, path: Path) -> bool:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath
 
 KEYTAB_MAGIC: Final = b"\x05\x02"
 KEYTAB_BYTES_MAX: Final = 1 << 20
@@ -26,7 +27,7 @@ def service_realms(keytab: Path) -> tuple[str, ...]:
     try:
         data = b""
         if keytab.is_file() or not keytab.exists():
-            with keytab.open("rb") as stream:
+            with os.fdopen(GuardedPath(keytab).open_descriptor(os.O_RDONLY, private=True), "rb") as stream:
                 data = stream.read(KEYTAB_BYTES_MAX)
         if not data.startswith(KEYTAB_MAGIC):
             raise ValueError(f"{keytab} is not a keytab; create it with kadmin's ktadd, or correct Keytab")
@@ -40,11 +41,11 @@ def service_realms(keytab: Path) -> tuple[str, ...]:
     return tuple(realms)
 
 
-def prepare(keytab: Path, run_directory: Path) -> dict[str, str]:
+def prepare(run_directory: Path, beside_keytab: Path | None) -> dict[str, str]:
     """Write the server's Kerberos configuration, and return its environment variables. Raises ClusterError."""
-    own, beside = run_directory / "krb5.conf", keytab.with_name("krb5.conf")
+    own = run_directory / "krb5.conf"
     write_atomically(own, WITHOUT_KDC.encode(), mode=0o600)
-    shared = beside if beside.is_file() else os.environ.get("KRB5_CONFIG", "/etc/krb5.conf")
+    shared = beside_keytab or os.environ.get("KRB5_CONFIG", "/etc/krb5.conf")
     return {"KRB5RCACHEDIR": str(run_directory), "KRB5_CONFIG": f"{own}:{shared}"}
 
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.config_check import Remark
 from clussvc.resources.sdk.server_checks import rejection
 from clussvc.resources.types.config_check import Trial
@@ -48,12 +49,12 @@ def is_installed(module: str) -> bool:
         return False
     directory = re.search(r"MODULESDIR: (.*)", options)
     built_in = f"vfs_{name}" in options.partition("Builtin modules:")[2].split()
-    return built_in or (directory is not None and Path(directory[1], "vfs", f"{name}.so").exists())
+    return built_in or (directory is not None and GuardedPath(directory[1], "vfs", f"{name}.so").exists())
 
 
 @functools.cache
 def _usual_directories(program: str) -> list[Path]:
-    prefix = Path(program).resolve().parent.parent
+    prefix = Path(program).resolve().parent.parent  # unguarded: the installation of Samba
     return [directory / "samba" / "vfs" for directory in (prefix / "lib64", *prefix.glob("lib/*-linux-*"))]
 
 
@@ -77,7 +78,8 @@ def missing_attributes(values: Values, directory: Path) -> list[str]:
     needing = [name for name in _NEED_ATTRIBUTES if values.get(name)]
     try:
         if needing:
-            os.getxattr(directory, "user.DOSATTRIB")
+            with GuardedPath(directory).pinned() as pinned:
+                os.getxattr(pinned, "user.DOSATTRIB")  # unguarded: a pinned directory
     except OSError as error:
         if error.errno == errno.ENOTSUP:
             return [f"{needing[0]} needs extended attributes, which {directory} lacks: use ext4, XFS or btrfs"]

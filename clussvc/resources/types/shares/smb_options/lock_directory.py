@@ -11,11 +11,11 @@ import contextlib
 import hashlib
 import os
 import secrets
-import shutil
 import stat
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 
 NAMES: Final = ("lock", "cache", "ncalrpc")
@@ -23,15 +23,15 @@ NAMES: Final = ("lock", "cache", "ncalrpc")
 
 def create(run_directory: Path) -> Path:
     """Create empty directories for the server with this run directory, and return their parent."""
-    parent = run_directory
-    if not _users_can_enter(run_directory) and os.access(RUNTIME_ROOT.parent, os.W_OK):
+    parent = GuardedPath(run_directory)
+    if not _users_can_enter(run_directory) and os.access(RUNTIME_ROOT.parent, os.W_OK):  # unguarded: only /run
         parent = _under_run(run_directory)
         for left in RUNTIME_ROOT.glob(f".{parent.name}-*"):
-            shutil.rmtree(left, ignore_errors=True)
+            left.remove_tree(ignore_errors=True)
         _make_open(RUNTIME_ROOT)
         _make_open(parent)
     for name in NAMES:
-        shutil.rmtree(parent / name, ignore_errors=True)
+        (parent / name).remove_tree(ignore_errors=True)
         _make_open(parent / name)
     return parent
 
@@ -45,7 +45,7 @@ def set_aside(run_directory: Path) -> Path:
     return aside
 
 
-def _under_run(run_directory: Path) -> Path:
+def _under_run(run_directory: Path) -> GuardedPath:
     return RUNTIME_ROOT / f"smb-{hashlib.sha256(bytes(run_directory)).hexdigest()[:16]}"
 
 
