@@ -19,12 +19,13 @@ import signal
 import socket
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
+from pathlib import Path, PurePath
 from resource import getrlimit
 from typing import Any, ClassVar, Final
 
 from clussvc import masking
 from clussvc.linux.files import write_atomically
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process.run_as import LIMITS
 from clussvc.linux.storage.mounts import mounts
 from clussvc.linux.storage.unmounting import unmount
@@ -205,7 +206,7 @@ class Container(ServerType):
             for path in map(
                 os.path.normpath, () if re.search(r"--image-volume[= ](ignore|tmpfs)", options) else declared
             )
-            if path not in options and not any(Path(path).is_relative_to(each) for each in covered)
+            if path not in options and not any(PurePath(path).is_relative_to(each) for each in covered)
         ]
 
     def find_running(self) -> str | Activity:
@@ -216,9 +217,10 @@ class Container(ServerType):
         running = self._podman("ps", "--quiet", "--no-trunc").split() if image else ()
         found = json.loads(self._podman("container", "inspect", *running)) if running else ()
         similar = [each for each in found if each["Image"] == image and not each["Name"].startswith("clussvc-")]
-        ours = {each.source.resolve() for each in self._volumes() if "ro" not in each.flags.split(",")}
+        ours = {each.source.resolve() for each in self._volumes() if each.is_writable and not each.source.redirection()}
         for container in similar:
-            if shared := ours & {Path(each["Source"]).resolve() for each in container["Mounts"]}:
+            sources = [GuardedPath(each["Source"]) for each in container["Mounts"]]
+            if shared := ours & {source.resolve() for source in sources if not source.redirection()}:
                 return f"the container {container['Name']} runs the same image on {min(shared)}"
         texts = (f"the container {each['Name']} runs the same image" for each in similar)
         return next((Activity(text=text, evidence=Evidence.SIMILAR) for text in texts), "")
@@ -264,7 +266,9 @@ class Container(ServerType):
         # Remove the old container first, because "create --replace" of podman 5.4 fails once after a kill. "rm" may
         # fail too, but still removes the container.
         self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", self._name])
-        self._created |= {each.source for each in volumes if not os.path.lexists(each.source)}
+        for volume in volumes:
+            container_volumes.require_safe(volume.source, volumes)
+        self._created |= {each.source for each in volumes if not each.exists}
         try:
             self._empty += container_volumes.create_missing(volumes, self.text("Image"), self._podman, self.run_checked)
             argv = [*self._options(volumes), "--", self.text("Image"), *shlex.split(self.text("CommandLine"))]
@@ -360,7 +364,7 @@ class Container(ServerType):
         self._remove_secrets()
         for target, name in self._local_volumes.items():
             directory = self._podman("volume", "inspect", "--format={{.Mountpoint}}", name)
-            if os.listdir(directory):
+            if any(GuardedPath(directory).iterdir()):
                 self.resource.report_event(f"The data of the volume {target} stays on this node, in {directory}.")
             else:
                 self._podman("volume", "rm", name)

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import os
-import shutil
 from collections.abc import Iterator
-from pathlib import Path
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.config_files import files_in
 from clussvc.resources.types.application.file_writer import DEFAULT_MODES
@@ -29,9 +28,9 @@ def problems_in(values: Values) -> Iterator[str]:
 class MountedFiles:
     """The files of one run."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: GuardedPath) -> None:
         self._directory = directory
-        self._sources: dict[str, Path] = {}
+        self._sources: dict[str, GuardedPath] = {}
 
     def create(self, values: Values) -> list[str]:
         """Write the files, and return the options of ``podman create`` that mount them read-only."""
@@ -53,6 +52,7 @@ class MountedFiles:
                 self._directory.mkdir(0o700, exist_ok=True)
                 source.write_bytes(file.content.encode())
                 if file.owner:
+                    # unguarded: the directory is root's own, and the mount is read-only
                     os.chown(source, _id(file.owner), _id(file.group or file.owner))
                 source.chmod(int(file.mode or DEFAULT_MODES[name], 8))
             except OSError as error:
@@ -61,7 +61,7 @@ class MountedFiles:
 
     def remove(self) -> None:
         """Remove the files, which may be secret."""
-        shutil.rmtree(self._directory, ignore_errors=True)
+        self._directory.remove_tree(ignore_errors=True)
 
 
 def _id(account: str) -> int:

@@ -33,6 +33,7 @@ def label_problem(source: Path, flags: str, options: str) -> str:
     try:
         if ENFORCE.read_text(encoding="ascii").strip() != "1":
             return ""
+        # unguarded: the label only appears in a warning
         label = os.getxattr(source, LABEL_ATTRIBUTE).rstrip(b"\0").decode(errors="replace")
     except OSError:
         return ""

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import posixpath
 import re
-import shutil
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.paths import on_disk
 from clussvc.resources.types.base import Resource
@@ -28,11 +29,21 @@ Command = Callable[..., str]
 class Volume:
     """A directory or file of the node that is mounted into the container."""
 
-    source: Path
+    source: GuardedPath
     target: str
     flags: str = ""
     on_disk: bool = True
     """Whether the path was given relative to the group's disk. Such a directory is created if it is missing."""
+
+    @property
+    def is_writable(self) -> bool:
+        """Whether the container can change what is in it."""
+        return "ro" not in self.flags.split(",")
+
+    @property
+    def exists(self) -> bool:
+        """Whether there is anything at the source, even a broken link. Raises OSError."""
+        return self.source.exists(follow_symlinks=False)
 
     def option(self, *, chown: bool, relabel: bool = False) -> str:
         """Return the option of ``podman create``. ``chown`` makes the container's user the owner of the directory.
@@ -69,12 +80,43 @@ def volume_on_disk(resource: Resource, target: str, volumes: Sequence[Volume]) -
     if parent := max(above, key=lambda each: len(each.target), default=None):
         source = parent.source / posixpath.relpath(target, parent.target)
         # The container can write there, so it could have left a link to anything on the node.
-        if "ro" not in parent.flags.split(",") and source.resolve().is_relative_to(parent.source.resolve()):
-            return Volume(source=source, target=target, flags=parent.flags)
+        with contextlib.suppress(OSError):
+            if parent.is_writable and source.resolve().is_relative_to(parent.source.resolve()):
+                return Volume(source=source, target=target, flags=parent.flags)
     if not resource.providers("Physical Disk"):
         return None
     directory = f"{IMAGE_VOLUMES}/{quote(resource.id, safe='')}/{quote(target.strip('/'), safe='')}"
     return Volume(source=on_disk(resource, directory), target=target)
+
+
+def link_problem(source: GuardedPath, volumes: Sequence[Volume]) -> str:
+    """Return why a link would give the container something that is not its own; empty if none would.
+
+    Root in a container makes links that look like an administrator's, so none may lead out of a writable volume.
+    """
+    try:
+        nearest = next(path for path in (source, *source.parents) if path.exists(follow_symlinks=False))
+        target = nearest.checked_target()
+        links = nearest.links()
+    except OSError as error:
+        return f"Volumes: {source} cannot be used: {error.strerror}"
+    for volume in volumes if links else ():
+        if not volume.is_writable or volume.source.redirection():
+            continue
+        top = volume.source.resolve()
+        inside = [link for link in links if link.is_relative_to(top)]
+        if inside and not target.is_relative_to(top):
+            return (
+                f"Volumes: the symbolic link {inside[0]} leads out of {top}, which the container can change. Remove the"
+                " link, or if you made it, name its target in Volumes"
+            )
+    return ""
+
+
+def require_safe(source: GuardedPath, volumes: Sequence[Volume]) -> None:
+    """Raise ClusterError(``unsafe-path``) for a ``link_problem``."""
+    if problem := link_problem(source, volumes):
+        raise ClusterError("unsafe-path", problem)
 
 
 def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: Command) -> list[Path]:
@@ -84,7 +126,7 @@ def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: 
     Returns the directories that stay empty because the image has no directory at their target. A missing absolute path
     is an error: it may belong to a disk that is not mounted.
     """
-    missing = [each for each in volumes if not os.path.lexists(each.source)]
+    missing = [each for each in volumes if not each.exists]
     for volume in missing:
         if not volume.on_disk:
             raise ClusterError(
@@ -93,12 +135,17 @@ def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: 
             )
     if not missing:
         return []
+    # unguarded: an image cannot be changed, and only what is inside it is copied
     root = Path(podman("image", "mount", "--", image).splitlines()[-1]).resolve()
     try:
-        ordered = sorted(missing, key=lambda each: each.source)
-        return [each.source for each in ordered if _create(each, root, run)]
+        empty: list[Path] = []
+        for volume in sorted(missing, key=lambda each: each.source):
+            require_safe(volume.source, volumes)  # The volume above it may have got a link from the image.
+            if _create(volume, root, run):
+                empty.append(volume.source)
+        return empty
     except OSError as error:
-        raise ClusterError("folder-not-found", f"Volumes: cannot create {error.filename}: {error.strerror}") from error
+        raise ClusterError("folder-not-found", f"Volumes: cannot create {volume.source}: {error.strerror}") from error
     finally:
         podman("image", "unmount", "--", image)
 
@@ -106,7 +153,7 @@ def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: 
 def _create(volume: Volume, root: Path, run: Command) -> bool:
     """Create a volume's directory. Return whether it is empty because the image has no directory at the target."""
     source, original = volume.source, (root / volume.target.lstrip("/")).resolve()
-    if os.path.lexists(source):
+    if volume.exists:
         return False  # It was copied with the volume above it.
     source.parent.mkdir(parents=True, exist_ok=True)
     if not (original.is_relative_to(root) and original.is_dir()):
@@ -114,8 +161,14 @@ def _create(volume: Volume, root: Path, run: Command) -> bool:
         return True
     # An interrupted copy must not be taken for the data at the next start.
     partial = source.with_name(f".{source.name}.clussvc-new")
-    shutil.rmtree(partial, ignore_errors=True)
-    run("cp", "--archive", "--no-target-directory", str(original), str(partial))
-    run("sync", "--file-system", str(partial))
-    partial.rename(source)
+    partial.remove_tree()
+    partial.mkdir(0o700)
+    with partial.pinned_for_programs(os.W_OK) as private:
+        status = os.stat(private)  # unguarded: a pinned directory
+        if status.st_uid != os.geteuid() or status.st_mode & 0o077:
+            raise UnsafePathError(f"another user has replaced {partial}")
+        run("cp", "--archive", "--no-target-directory", str(original), f"{private}/copy")
+        run("sync", "--file-system", private)
+    (partial / "copy").rename(source)
+    partial.rmdir()
     return False

@@ -6,10 +6,15 @@ a forged qcow2 header could name a file of the node as its backing file.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import stat
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
+
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
+from clussvc.linux.guarded.walk import walking
 
 SIGNATURES: Final = {
     "qcow2": (0, b"QFI\xfb"),
@@ -33,7 +38,8 @@ def format_problem(path: Path) -> str:
     if path.name.endswith((".qcow2", ".raw")):
         return ""
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
+        with GuardedPath(path).pinned() as pinned:
+            descriptor = os.open(pinned, os.O_RDONLY | os.O_NONBLOCK)  # unguarded: pinned, and it may be a device
         try:
             header = os.read(descriptor, HEADER_BYTES)
         finally:
@@ -54,10 +60,53 @@ def format_problem(path: Path) -> str:
     )
 
 
+def access_problem(path: GuardedPath) -> str:
+    """Return why root's QEMU must not open this path; empty if it may, or if it is missing."""
+    if reason := path.redirection():
+        return f"Disks: {reason}"
+    with contextlib.suppress(OSError):
+        if stat.S_ISFIFO(path.stat().st_mode):
+            return f"Disks: {path} is a FIFO. Replace it by the image"
+    return ""
+
+
+def verify_image(pid: int, target: GuardedPath, image: Mapping[str, Any]) -> None:
+    """Raise OSError unless QEMU has opened the ``target``, and with it only files that the image's owner could use.
+
+    ``image`` is QEMU's description of it (ImageInfo).
+    """
+    owner = _owner_of_opened(pid, target)
+    backing = image.get("full-backing-filename", "")
+    details = image.get("format-specific", {}).get("data", {})
+    references = [(backing, os.R_OK), (details.get("data-file", ""), os.R_OK | os.W_OK)]
+    references += [(extent["filename"], os.R_OK) for extent in details.get("extents", ())]
+    for name, access in references:
+        if not name or owner in (0, os.geteuid()):
+            continue
+        if not name.startswith("/"):
+            raise UnsafePathError(f"{target} belongs to another user, and refers to {name}. Give the image to root")
+        with walking(name, follow=True, chosen_by=owner) as walk:
+            walk.require_access(access)
+            _owner_of_opened(pid, GuardedPath(walk.entry.path))
+    if backing.startswith("/") and "backing-image" in image:
+        with walking(backing, follow=True) as walk:
+            walk.require_access(os.R_OK)
+        verify_image(pid, GuardedPath(walk.entry.path), image["backing-image"])
+
+
+def _owner_of_opened(pid: int, target: GuardedPath) -> int:
+    """Return the owner of a file that QEMU has open. Raises UnsafePathError if it has opened another one instead."""
+    for link in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            if link.readlink() == target:
+                return link.stat().st_uid
+    raise UnsafePathError(f"{target} was replaced while QEMU started. Check who can change its directory")
+
+
 def identity(path: Path) -> tuple[int, ...]:
     """Return a value that changes when the path comes to name another file or device; empty if it names none."""
     try:
-        found = path.stat()
+        found = GuardedPath(path).stat()
     except OSError:
         return ()
     return (found.st_rdev,) if stat.S_ISBLK(found.st_mode) else (found.st_dev, found.st_ino)

@@ -20,6 +20,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.storage import file_locks
@@ -186,8 +187,9 @@ class VirtualMachine(ServerType):
         missing = list(super().ready(values))
         if values["Accelerator"] == "kvm" and not os.path.exists("/dev/kvm"):
             missing.append("this node has no /dev/kvm: enable hardware virtualization, or set Accelerator=tcg")
-        disks = [each for each in items(values, "Disks") if each.startswith("/") and not os.path.exists(each)]
-        missing += _format_problems(Path(each) for each in items(values, "Disks") if each.startswith("/"))
+        paths = [GuardedPath(each) for each in items(values, "Disks") if each.startswith("/")]
+        disks = [path for path in paths if not qemu_disks.identity(path) and not path.redirection()]
+        missing += _disk_problems(paths)
         return missing + [f"there is no {each} on this node" for each in (*_missing_bridges(values), *disks)]
 
     @classmethod
@@ -197,9 +199,9 @@ class VirtualMachine(ServerType):
         Options may name files and ports that the running guest uses, so only those without side effects are tried.
         """
         disks = [path for each in items(values, "Disks") if (path := trial.path_on_disk(each)) is not None]
-        problems = _format_problems(disks)
+        problems = _disk_problems(disks)
         if trial.online:
-            problems += [f"Disks: there is no {each}" for each in disks if not each.exists()]
+            problems += [f"Disks: there is no {each}" for each in disks if not problems and not each.exists()]
             problems += [f"Bridges: there is no {each} on this node" for each in _missing_bridges(values)]
         if problems:
             return problems
@@ -247,8 +249,9 @@ class VirtualMachine(ServerType):
 
     def _launch(self, *more: str) -> None:
         disks = [on_disk(self.resource, each) for each in items(self.values, "Disks")]
-        if missing := self.ready(self.values) or _format_problems(disks):
+        if missing := self.ready(self.values) or _disk_problems(disks):
             raise ClusterError("not-ready", "; ".join(missing))
+        targets = self._checked_targets(disks)
         self._started_with = self.values
         self._disk_identities = {disk: qemu_disks.identity(disk) for disk in disks}
         argv, directory = [QEMU, "-S", *self._options(), *more], str(private_run_directory(self.resource))
@@ -256,10 +259,27 @@ class VirtualMachine(ServerType):
         self.resource.wait_until(lambda: qemu.ended is not None or self._qmp("query-status"), every_ms=10)
         if qemu.ended is not None:
             raise ClusterError("start-failed", " ".join(self.resource.last_output().splitlines()[-2:]))
+        self._verify_images(qemu.pid, targets)
         self.close()
-        self._resets = ResetWatch(Path(directory))
+        self._resets = ResetWatch(GuardedPath(directory))
         for tap, bridge, _ in self._nics():
             self.run_checked("ip", "link", "set", tap, "master", bridge, "up")
+
+    def _checked_targets(self, disks: Sequence[GuardedPath]) -> list[GuardedPath]:
+        try:
+            return [disk.checked_target() for disk in disks]
+        except OSError as error:
+            raise ClusterError("not-ready", f"Disks: {error}") from error
+
+    def _verify_images(self, pid: int, targets: Sequence[GuardedPath]) -> None:
+        """Check what QEMU has opened as root, before the guest can reach it. Raises ClusterError."""
+        media = {each["device"]: each.get("inserted", {}) for each in self._qmp("query-block")}
+        try:
+            for number, target in enumerate(targets):
+                qemu_disks.verify_image(pid, target, media[f"virtio{number}"]["image"])
+        except OSError as error:
+            self.resource.stop_processes(0)
+            raise ClusterError("unsafe-path", f"Disks: {error}") from error
 
     def close(self) -> None:
         """Close the connection for QEMU's events."""
@@ -479,5 +499,6 @@ def _missing_bridges(values: Values) -> list[str]:
     return sorted({each.partition("=")[0] for each in items(values, "Bridges")} - {x.name for x in rtnetlink.links()})
 
 
-def _format_problems(disks: Iterable[Path]) -> list[str]:
-    return [problem for disk in disks if (problem := qemu_disks.format_problem(disk))]
+def _disk_problems(disks: Iterable[Path]) -> list[str]:
+    problems = (qemu_disks.access_problem(GuardedPath(disk)) or qemu_disks.format_problem(disk) for disk in disks)
+    return list(filter(None, problems))
