@@ -18,7 +18,7 @@ SLACK_BYTES: Final = 4 << 20
 
 def file_system_bytes(device: str, kind: str) -> int:
     """Return the size that the superblock of an ext, XFS or Btrfs file system states. Raises OSError."""
-    with open(device, "rb") as file:
+    with open(device, "rb") as file:  # unguarded: a block device
         head = file.read(0x11000)
     if kind == "xfs":
         block_bytes, blocks = struct.unpack_from(">IQ", head, 4)
@@ -40,7 +40,7 @@ class FileSystemGrowth:
     def follow(self, record: Mapping[str, Any]) -> None:
         """Start the tool if the device is larger than its file system. Raises OSError."""
         self.poll()
-        with open(record["device"], "rb") as device:
+        with open(record["device"], "rb") as device:  # unguarded: a block device
             size = device.seek(0, 2)
         mount = mount_at(record["point"])
         if self._tool is not None or size == self._handled_bytes or mount is None or mount.read_only:

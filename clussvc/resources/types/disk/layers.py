@@ -22,6 +22,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.process.procfs import describe_process
 from clussvc.linux.storage import holders, loop_devices, reserved_disks, volumes
 from clussvc.linux.storage.file_systems import (
@@ -100,11 +101,14 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: 
         record_step(volume=disk)
         return _activate(resource, *names, record_step, handles)
     try:
-        kind = os.stat(disk).st_mode
+        target = GuardedPath(disk).checked_target()
+        kind = target.lstat().st_mode
         if stat.S_ISREG(kind):
             timeout_ms = min(LOCK_TIMEOUT_MS, resource.pending_timeout_ms)
             file = resource.wait_until(lambda: loop_devices.lock(disk), limit_ms=timeout_ms)
             handles.until_mounted.callback(os.close, file)
+            if os.readlink(f"/proc/self/fd/{file}") != str(target):
+                raise UnsafePathError("it was replaced while it was being opened")
             device, descriptor = loop_devices.attach(file, disk)
             handles.until_mounted.callback(os.close, descriptor)
             handles.image_lock = file
@@ -121,7 +125,7 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, handles: 
     if problem := maps.single_path_problem(disk):
         raise ClusterError("no-disk", problem)
     _reserve(resource, disk, record_step, handles)
-    return os.path.realpath(disk)
+    return str(target)
 
 
 def _activate(resource: Resource, group: str, volume: str, record_step: RecordStep, handles: Handles) -> str:
@@ -159,7 +163,7 @@ def find_fault(resource: Resource, record: Mapping[str, Any], size_before: int) 
     if file := record.get("file"):
         # A loop device keeps its size when its file is truncated, and returns zeros. The file may have been renamed.
         with contextlib.suppress(FileNotFoundError):
-            size = min(size, os.stat(file).st_size)
+            size = min(size, os.stat(file).st_size)  # unguarded: only the size is used
     if size < size_before:
         return f"the disk has shrunk from {size_before} to {size} bytes"
     disk = record.get("reserved")
@@ -187,6 +191,7 @@ def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) ->
     ``before`` is the previous result, or 0 on the first call. Raises OSError.
     """
     below = record["below"]
+    # unguarded: only the size is used
     if (file := record.get("file")) and os.stat(file).st_size - size_of(below) >= GROWTH_BYTES_MIN:
         loop_devices.update_size(below)
     rescan_size(below)
@@ -237,12 +242,12 @@ def find_use(disk: str) -> str | Activity:
     """Return how this node uses the disk now; empty if it does not. The cluster never stops or adopts such a user."""
     names = volumes.split_name(disk)
     path = volumes.device_of(*names) if names else disk
-    if not os.path.exists(path):
+    if not os.path.exists(path):  # unguarded: a probe only reports who uses the device
         return ""
-    for device in loop_devices.writers_of(path) if os.path.isfile(path) else [path]:
+    for device in loop_devices.writers_of(path) if os.path.isfile(path) else [path]:  # unguarded: the same probe
         if points := [mount.point for mount in mounts() if mount.source.startswith("/") and mount.shows(device)]:
             return Activity(text=f"{disk} is mounted at {points[0]}")
-        number = os.stat(device).st_rdev
+        number = os.stat(device).st_rdev  # unguarded: the same probe
         if users := [*holders.kernel_users(number), *map(describe_process, holders.raw_writers(number, SEARCH_S))]:
             return Activity(text=f"{disk} is used by {users[0]}")
         if _stays_claimed(device):
@@ -272,10 +277,11 @@ def _use_of(device: str) -> str:
 def _renamed_disk_hint(resource: Resource) -> str:
     """Return a hint if the file system of a missing disk exists under another device name."""
     known = text_property(resource, "Signature")
-    found = os.path.join("/dev/disk/by-uuid", known)
-    if not known or not os.path.exists(found):
+    found = f"/dev/disk/by-uuid/{known}"
+    if not known or not os.path.exists(found):  # unguarded: a link of udev
         return ""
+    device = os.path.realpath(found)  # unguarded: a link of udev
     return (
-        f". But its file system is on {os.path.realpath(found)}: if that is right, have the resource use that disk"
+        f". But its file system is on {device}: if that is right, have the resource use that disk"
         f" ({command('resource', 'set', resource.name)} Disk=...)"
     )

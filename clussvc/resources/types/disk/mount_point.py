@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 from collections.abc import Iterator
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.storage.mounts import mount_at, mount_over
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
@@ -16,15 +18,59 @@ from clussvc.resources.types.mirror.values import DISK_TYPES
 DISK: Final = "Physical Disk"
 
 
+def resolved(configured: str) -> str:
+    """Return a MountPoint without symbolic links. Raises ClusterError(``mount-point-used``) for an unsafe link.
+
+    A user could otherwise have the disk, with that user's files, mounted on a directory of the system.
+    """
+    try:
+        return os.path.normpath(_checked(GuardedPath(configured)))
+    except OSError as error:
+        raise ClusterError("mount-point-used", f"{configured} cannot be a mount point: {error.strerror}") from error
+
+
+def _checked(path: GuardedPath) -> GuardedPath:
+    """Resolve a path of which any number of components may be missing."""
+    try:
+        return path.checked_target()
+    except FileNotFoundError:
+        if not path.is_symlink():
+            return _checked(path.parent) / path.name
+        if path.parent.exposure():
+            raise
+        return _checked(path.parent / path.readlink())
+
+
+@contextlib.contextmanager
+def mount_target(point: str) -> Iterator[tuple[str, ...]]:
+    """Provide the last arguments of ``mount``, which a user above the directory cannot redirect. Raises OSError."""
+    path = GuardedPath(point)
+    if not path.parent.exposure():
+        yield (point,)
+        return
+    with path.pinned_for_programs() as pinned:
+        if os.readlink(pinned) != point:  # unguarded: a link of /proc
+            raise UnsafePathError(f"a symbolic link has replaced {point} or a directory above it. Remove that link")
+        yield ("--no-canonicalize", pinned)
+
+
 def prepare(resource: Resource, point: str) -> None:
     """Create the directory if it is missing. Raises ClusterError: ``mount-point-used``, ``no-dependency``."""
     _check_below(resource, point)
     try:
-        os.makedirs(point, exist_ok=True)
+        GuardedPath(point).mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise ClusterError("mount-point-used", f"{point} cannot be a mount point: {error.strerror}") from error
     if problem := problem_with(point):
         raise ClusterError("mount-point-used", problem)
+
+
+def obstacle(configured: str) -> str:
+    """Return why a MountPoint cannot be used now; empty if it can."""
+    try:
+        return problem_with(resolved(configured))
+    except ClusterError as error:
+        return error.message
 
 
 def problem_with(point: str) -> str:
@@ -32,7 +78,7 @@ def problem_with(point: str) -> str:
     if mount_at(point) is not None:
         return f"something is already mounted at {point}: unmount it, or choose another directory"
     try:
-        inside = sorted(os.listdir(point))
+        inside = sorted(entry.name for entry in GuardedPath(point).iterdir())
     except FileNotFoundError:
         return ""
     except OSError as error:
@@ -50,6 +96,7 @@ def _check_below(resource: Resource, point: str) -> None:
     """Require a dependency on the cluster disk that holds the mount point, which exists only while that disk is
     mounted.
     """
+    # unguarded: the names are only compared with the table of mounts
     mine = {os.path.realpath(str(each.properties["MountPoint"])) for each in resource.providers(DISK)}
     below = [each for each in mine if point.startswith(f"{each}/")]
     missing = [each for each in below if mount_at(each) is None]

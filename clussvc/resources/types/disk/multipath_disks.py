@@ -105,7 +105,7 @@ class MultipathDisks:
 
 def _lock(disk: MultipathMap, until: contextlib.ExitStack) -> bool:
     """Try to lock a map against the other resources of this node, which may be starting or stopping."""
-    file = os.open(disk.directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    file = os.open(disk.directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)  # unguarded: a directory of sysfs
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

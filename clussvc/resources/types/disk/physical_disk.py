@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.linux.files import sync_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage import file_systems, mounts, unmounting, volumes
 from clussvc.linux.storage.file_systems import FileSystem
@@ -173,12 +174,14 @@ class PhysicalDisk(ResourceType):
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the node can access the disk, has the tools for its file system, and can use the mount point."""
-        disk, problem = str(values["Disk"]), mount_point.problem_with(os.path.realpath(str(values["MountPoint"])))
+        disk, problem = str(values["Disk"]), mount_point.obstacle(str(values["MountPoint"]))
         of_point = (problem,) if problem else ()
         if names := volumes.split_name(disk):
             of_lvm = [f"{each}: install the package {package_hint('lvm2')}" for each in missing(programs=("lvm",))]
             return (*filter(None, of_lvm or [volumes.unlisted_devices(names[0])]), *of_point)
-        if not os.path.exists(disk):
+        if reason := GuardedPath(disk).redirection():
+            return (f"Disk: {reason}", *of_point)
+        if not os.path.exists(disk):  # unguarded: its links have just been checked
             return (f"this node cannot access the disk {disk}", *of_point)
         if problem := maps.single_path_problem(disk):
             return (problem, *of_point)
@@ -193,7 +196,7 @@ class PhysicalDisk(ResourceType):
 
     def online(self) -> None:
         """Acquire the disk, check its file system, and mount it."""
-        disk, point = self._disk(), os.path.realpath(text_property(self.resource, "MountPoint"))
+        disk, point = self._disk(), mount_point.resolved(text_property(self.resource, "MountPoint"))
         if self.resource.instance:
             raise ClusterError(
                 "one-node",
@@ -240,8 +243,12 @@ class PhysicalDisk(ResourceType):
             # Otherwise the kernel would keep writing to a damaged file system unnoticed.
             options = ",".join(filter(None, (options, "errors=remount-ro")))
         wanted = () if "ro" in options.split(",") else ("-w",)
-        argv = ("mount", *wanted, "-t", found.kind, "-o", options or "defaults", device, point)
-        done = run_with_progress(self.resource, argv, device)
+        argv = ("mount", *wanted, "-t", found.kind, "-o", options or "defaults", device)
+        try:
+            with mount_point.mount_target(point) as target:
+                done = run_with_progress(self.resource, (*argv, *target), device)
+        except OSError as error:
+            raise ClusterError("not-mounted", f"{disk} cannot be mounted at {point}: {error.strerror}") from error
         if done.status:
             more = diagnose_mount_failure(self.resource, device, found, done.output)
             raise ClusterError("not-mounted", f"{disk} cannot be mounted at {point}: {done.output}{more}")
@@ -268,6 +275,7 @@ class PhysicalDisk(ResourceType):
         fault = self._find_fault()
         if fault is None and self._undo_record is not None:
             try:
+                # unguarded: it only syncs a directory, and must not wait for the lookup of an account
                 sync_directory(Path(self._undo_record["point"]))
                 fault = layers.find_fault(self.resource, self._undo_record, self._size) or None
                 self._size = layers.follow_growth(self.resource, self._undo_record, self._size)

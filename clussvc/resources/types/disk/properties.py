@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping, Sequence
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.storage import mount_options, volumes
 from clussvc.linux.storage.file_systems import ENCRYPTED, KINDS, FileSystem, recognise
 from clussvc.linux.storage.multipath.maps import single_path_problem
@@ -19,6 +20,10 @@ def problems(values: Mapping[str, PropertyValue], trial: Trial) -> Iterator[str]
     if changed and not changed & {"disk", "filesystem", "mountoptions", "signature"}:
         return
     disk, kind, signature = (str(values[name]) for name in ("Disk", "FileSystem", "Signature"))
+    if disk.startswith("/") and (reason := GuardedPath(disk).redirection()):
+        yield f"Disk: {reason}"
+        return
+    # unguarded: its links have just been checked
     if trial.online and "disk" in changed and not volumes.split_name(disk) and not os.path.exists(disk):
         yield f"the disk {disk} does not exist on the node where the resource is online; correct Disk"
     if (not changed or "disk" in changed) and (problem := single_path_problem(disk)):

@@ -44,13 +44,14 @@ EXT4_JOURNAL_UUID: Final = slice(EXT4_SUPERBLOCK_AT + 0xD0, EXT4_SUPERBLOCK_AT +
 def obstacle(values: Mapping[str, PropertyValue]) -> str:
     """Return why the disk cannot be suspended, as far as this node can tell from its mount or its properties."""
     disk = str(values["Disk"])
+    # unguarded: the name is only compared with the table of mounts
     mount = mounts.mount_at(os.path.realpath(str(values["MountPoint"])))
     kind = mount.kind if mount else str(values["FileSystem"])
     if kind and kind not in KINDS:
         return f"{kind} cannot be stopped without writing to the disk"
     if values["Passphrase"]:
         return ENCRYPTED
-    is_image, names = os.path.isfile(disk), volumes.split_name(disk)
+    is_image, names = os.path.isfile(disk), volumes.split_name(disk)  # unguarded: only the type is used
     if mount is None and is_image:
         return ""
     device = mount.source if mount else volumes.device_of(*names) if names else disk
@@ -117,7 +118,7 @@ class DiskSuspension:
         is_mapped = bool(record.get("volume"))
         method = _barrier_method(device, kind, is_image=bool(record.get("file")), is_mapped=is_mapped)
         # Swap space bypasses a freeze.
-        if users := holders.kernel_users(os.stat(device).st_rdev):
+        if users := holders.kernel_users(os.stat(device).st_rdev):  # unguarded: a block device
             raise ClusterError("not-suspended", f"the disk is used by {users[0]}")
         self._record = record
         self._image_lock = image_lock
@@ -223,7 +224,7 @@ def _is_still_mounted(record: Mapping[str, Any]) -> bool:
     try:
         return not is_free(device)
     except OSError:
-        return os.path.exists(device)
+        return os.path.exists(device)  # unguarded: a block device
 
 
 def _barrier_in(record: Mapping[str, Any]) -> WriteBarrier | None:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.storage import drbd
 from clussvc.linux.storage.drbd import read_superblock
 from clussvc.linux.storage.file_systems import is_write_protected, size_of
@@ -38,6 +39,9 @@ def has_grown(disk: str, former_bytes: int, mirror_id: str, signature: str) -> b
 
     ``signature`` is the UUID of the mirror's file system. Raises OSError and ClusterError.
     """
+    if GuardedPath(disk).redirection():
+        return False
+    # unguarded: its links have just been checked
     if not os.path.exists(disk) or not 0 < former_bytes < size_of(disk) or read_label(disk) is not None:
         return False
     label = read_label(disk, former_bytes)
@@ -57,7 +61,7 @@ def problem_with(disk: str, mirror_id: str, needed_bytes: int) -> str:
     ``needed_bytes`` is the size of the mirrored device, or 0 for a new one.
     """
     try:
-        if not stat.S_ISBLK(os.stat(disk).st_mode):
+        if not stat.S_ISBLK(GuardedPath(disk).checked_target().lstat().st_mode):
             return f"{disk} is not a block device: name a disk, a partition or a logical volume"
         if use := find_use(disk):
             return f"{use.text if isinstance(use, Activity) else use}: choose an unused disk"
@@ -105,7 +109,7 @@ def file_system_uuid(disk: str) -> str:
 
 def begins_blank(disk: str) -> bool:
     """Return whether the disk begins with BLANK_BYTES zeros. Raises OSError."""
-    with open(disk, "rb") as file:
+    with open(disk, "rb") as file:  # unguarded: a block device
         return not any(file.read(BLANK_BYTES))
 
 

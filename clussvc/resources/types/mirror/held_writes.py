@@ -83,7 +83,7 @@ def _stop_users(device: Device) -> None:
         thread.start()
         thread.join(SHUTDOWN_S)
     identity = holders.FileSystemIdentity(
-        devices=frozenset({os.stat(device.path).st_rdev}),
+        devices=frozenset({os.stat(device.path).st_rdev}),  # unguarded: a block device
         mount_ids=frozenset(each.number for each in mounted),
         subvolumes=False,
     )

@@ -365,7 +365,7 @@ class LocalMirror:
         if not state.mirrored or state.verifying or not (state.primary or state.peer_primary):
             return False
         with contextlib.suppress(OSError):
-            rescan_size(os.path.realpath(self.device.disk))
+            rescan_size(os.path.realpath(self.device.disk))  # unguarded: a block device
             size = size_of(self.device.disk)
             if size != self._resized_at_bytes and usable_bytes(size) - state.size_bytes >= GROWTH_BYTES_MIN:
                 self.device.resize()

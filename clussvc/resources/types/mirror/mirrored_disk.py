@@ -108,7 +108,7 @@ class MirroredDisk(PhysicalDisk):
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the node has the tools for the file system, and can use the mount point."""
-        kind, problem = str(values["FileSystem"]), mount_point.problem_with(os.path.realpath(str(values["MountPoint"])))
+        kind, problem = str(values["FileSystem"]), mount_point.obstacle(str(values["MountPoint"]))
         programs = ("mount", "blkid", *MKFS.get(kind, ())[:1], *(KINDS[kind].grow[:1] if kind in MKFS else ()))
         return (*missing(programs=programs), *filter(None, [problem]))
 

@@ -249,3 +249,27 @@ def may_resize() -> bool:
     """Return whether this process has CAP_SYS_RESOURCE."""
     line = next(line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("CapEff"))
     return bool(int(line.split()[1], 16) >> 24 & 1)
+
+
+def test_a_users_links_redirect_neither_the_mount_nor_the_image(machine: Machine) -> None:
+    """The mount point and the image are in a directory of that user, where both work without links."""
+    home, roots, disk = machine.folder / "home", machine.folder / "roots", machine.disk()
+    home.mkdir()
+    roots.mkdir()
+    shutil.chown(home, "games")
+    for name, target in (("link", roots), ("image", disk)):
+        (home / name).symlink_to(target)
+        os.lchown(home / name, home.stat().st_uid, -1)
+
+    for number, point in enumerate((home / "link", home / "link/new/deeper")):
+        report = machine.driver.online(machine.spec(disk, f"point{number}", MountPoint=str(point)))
+        assert f"{home}/link is a symbolic link" in report.detail
+    assert f"{home}/image is a symbolic link" in machine.driver.online(machine.spec(f"{home}/image", "image")).detail
+    assert not list(roots.iterdir())
+
+    Path(disk).replace(home / "image")
+    resource = machine.spec(f"{home}/image", MountPoint=f"{home}/data")
+    assert ResourceState.ONLINE is (report := machine.driver.online(resource)).state, report
+    assert machine.mounted(home / "data")
+    assert "" == machine.offline(resource).detail
+    assert not machine.mounted(home / "data")
