@@ -8,9 +8,9 @@ import re
 import tempfile
 import threading
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -188,11 +188,11 @@ def query_agent(
         agent.metadata().with_declared_names(parameters),
     )
     with tempfile.TemporaryDirectory(prefix="clussvc-ocf-") as directory:
-        install_shims(Path(directory))
+        install_shims(GuardedPath(directory))
         environment = clones.meta_environment(
             meta, max(2, meta.promoted_max), int(meta.promotable or bool(meta.notify))
         )
-        environment |= agent.environment(str(values.get(INSTANCE) or "question"), spelled, node, Path(directory))
+        environment |= agent.environment(str(values.get(INSTANCE) or "question"), spelled, node, GuardedPath(directory))
         return _run_standalone(agent, environment, action, limit_ms)
 
 
@@ -202,7 +202,7 @@ def stop_after_crash(record: Mapping[str, Any], limit_ms: int) -> tuple[ocf.Agen
     if not agent.is_installed():
         return None
     with contextlib.suppress(OSError):
-        install_shims(Path(environment["HA_SBIN_DIR"]))
+        install_shims(GuardedPath(environment["HA_SBIN_DIR"]))
     stopped = _run_standalone(agent, environment, "stop", limit_ms)
     return agent, stopped, _run_standalone(agent, environment, "monitor", limit_ms)
 

@@ -28,6 +28,7 @@ def mounted_by(agent_type: str, parameters: Mapping[str, str]) -> dict[str, Any]
     values = {name.casefold(): value for name, value in parameters.items()}
     if agent_type != "Filesystem" or "directory" not in values:
         return {}
+    # unguarded: the name is only compared with the table of mounts
     mount, options = mount_at(os.path.realpath(values["directory"])), values.get("options", "")
     if mount is None or mount.root != "/" or not is_exclusive(mount.kind, options):
         return {}

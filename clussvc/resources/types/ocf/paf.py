@@ -10,13 +10,13 @@ The functions take the agent's environment.
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Mapping
-from pathlib import Path
+from pathlib import Path, PurePath
 from typing import Final
 
 from clussvc import masking
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.clone_state import DataPosition
 from clussvc.resources.types.base import Resource
@@ -49,7 +49,7 @@ def reports_crash(environment: Mapping[str, str], output: str) -> bool:
 def is_primary(environment: Mapping[str, str]) -> bool:
     """Return whether the stopped server's data directory is that of a primary."""
     markers = "standby.signal", "recovery.conf", "backup_label"
-    return not any(os.path.lexists(_data_directory(environment) / each) for each in markers)
+    return not any((_data_directory(environment) / each).exists(follow_symlinks=False) for each in markers)
 
 
 def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *, successor: str) -> None:
@@ -66,7 +66,7 @@ def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *
             f"the server in {data} crashed as a primary, and {successor} has been promoted since. Rebuild it as a "
             "standby with pg_rewind or pg_basebackup",
         )
-    program = Path(environment.get("OCF_RESKEY_bindir", "/usr/bin"), "pg_ctl")
+    program = PurePath(environment.get("OCF_RESKEY_bindir", "/usr/bin"), "pg_ctl")
     start = [str(program), "start", "-D", _pgdata(environment), "-t", str(limit_ms // 1000 + 1)]
     if options := environment.get("OCF_RESKEY_start_opts"):
         start += ["-o", options]
@@ -78,7 +78,7 @@ def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *
 
 def position(resource: Resource, environment: Mapping[str, str], promotion: int) -> DataPosition | None:
     """Read the stopped server's position from its control file. Return None if that fails."""
-    program = Path(environment.get("OCF_RESKEY_bindir", "/usr/bin"), "pg_controldata")
+    program = PurePath(environment.get("OCF_RESKEY_bindir", "/usr/bin"), "pg_controldata")
     command = ["env", "LC_ALL=C", str(program), str(_data_directory(environment))]
     output = resource.run(command, user=environment.get("OCF_RESKEY_system_user", "postgres")).output
     timelines = re.findall(r"(?:checkpoint's TimeLineID|ending loc's timeline): *(\d+)", output)
@@ -97,5 +97,5 @@ def _pgdata(environment: Mapping[str, str]) -> str:
     return environment.get("OCF_RESKEY_pgdata", "/var/lib/pgsql/data")
 
 
-def _data_directory(environment: Mapping[str, str]) -> Path:
-    return Path(environment.get("OCF_RESKEY_datadir") or _pgdata(environment))
+def _data_directory(environment: Mapping[str, str]) -> GuardedPath:
+    return GuardedPath(environment.get("OCF_RESKEY_datadir") or _pgdata(environment))

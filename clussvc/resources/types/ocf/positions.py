@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import os
 import re
-from collections.abc import Mapping, Sequence
-from pathlib import Path
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import PurePath
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.ocf_agents import POSITION_COMMAND
@@ -62,7 +65,7 @@ class Server:
         output = self._resource.run(argv, environment=environment, limit_ms=QUERY_TIMEOUT_MS).output
         fields = {name: value.strip() for name, value in re.findall(r"^ *(\w+):(.*)$", output, re.MULTILINE)}
         if required not in fields:
-            raise ClusterError("no-answer", f"{Path(argv[0]).name} failed: {output}")
+            raise ClusterError("no-answer", f"{PurePath(argv[0]).name} failed: {output}")
         return fields
 
 
@@ -101,12 +104,13 @@ class Redis(Server):
         return None
 
     def _info(self) -> dict[str, str]:
-        usual = "/etc/redis.conf" if Path("/etc/redis.conf").exists() else "/etc/redis/redis.conf"
-        settings = Path(self._parameter("config", usual)).read_text(errors="replace")
+        usual = "/etc/redis.conf" if GuardedPath("/etc/redis.conf").exists() else "/etc/redis/redis.conf"
+        settings = GuardedPath(self._parameter("config", usual)).read_text(errors="replace")
         passwords = re.findall(r"""^\s*requirepass\s+(["']?)(.*?)\1\s*$""", settings, re.MULTILINE)
-        socket = Path(self._parameter("rundir", "/var/run/redis"), self._parameter("socket_name", "redis.sock"))
-        argv = [self._parameter("client_bin", "/usr/bin/redis-cli"), "-s", str(socket), "info", "replication"]
-        return self._fields(argv, {"REDISCLI_AUTH": passwords[-1][1]} if passwords else {}, "master_replid")
+        socket = GuardedPath(self._parameter("rundir", "/var/run/redis"), self._parameter("socket_name", "redis.sock"))
+        with _pinned_socket(socket) as address:
+            argv = [self._parameter("client_bin", "/usr/bin/redis-cli"), "-s", address, "info", "replication"]
+            return self._fields(argv, {"REDISCLI_AUTH": passwords[-1][1]} if passwords else {}, "master_replid")
 
 
 class MariaDB(Server):
@@ -133,8 +137,22 @@ class MariaDB(Server):
     def _query(self, query: str) -> dict[str, str]:
         argv = [self._parameter("client_binary", "mysql"), "--no-defaults", "-e", query]
         argv += [f"--user={self._parameter('replication_user', 'root')}"]
-        argv += ["-S", socket] if (socket := self._parameter("socket")) else []
-        return self._fields(argv, {"MYSQL_PWD": self._parameter("replication_passwd")}, "answer")
+        with contextlib.ExitStack() as pinned:
+            if socket := self._parameter("socket"):
+                argv += ["-S", pinned.enter_context(_pinned_socket(GuardedPath(socket)))]
+            return self._fields(argv, {"MYSQL_PWD": self._parameter("replication_passwd")}, "answer")
+
+
+@contextlib.contextmanager
+def _pinned_socket(socket: GuardedPath) -> Iterator[str]:
+    """Provide a path by which root's client cannot be led to another user's server. Raises ClusterError."""
+    with contextlib.ExitStack() as stack:
+        try:
+            target = socket.checked_target()
+            address = stack.enter_context(target.pinned_for_programs(os.W_OK))
+        except OSError as error:
+            raise ClusterError("no-answer", f"the socket {socket} cannot be used: {error.strerror}") from error
+        yield address
 
 
 def _gtids(text: str) -> dict[str, int]:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc import masking
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
@@ -19,7 +20,7 @@ from clussvc.resources.types.ocf.metadata import TIMEOUT_MS, Metadata, parse_met
 
 METADATA_TIMEOUT_MS: Final = 5_000
 """Timeout for the ``meta-data`` action."""
-STATE_DIRECTORY: Final = Path("/run/resource-agents")
+STATE_DIRECTORY: Final = GuardedPath("/run/resource-agents")
 _REASON: Final = "ocf-exit-reason:"
 
 RUNNING: Final = 0
@@ -64,7 +65,7 @@ class Agent:
 
     def is_installed(self) -> bool:
         """Return whether this node has the agent."""
-        return self.path.is_file() and os.access(self.path, os.X_OK)
+        return self.path.is_file() and os.access(self.path, os.X_OK)  # unguarded: an installed agent
 
     def metadata(self) -> Metadata:
         """Return the agent's metadata. Raises ClusterError: ``agent-not-installed``, ``agent-broken``,
@@ -148,13 +149,13 @@ def describe_exit(status: int, output: str) -> str:
 
 
 def _root() -> Path:
-    return Path(os.environ.get("OCF_ROOT") or "/usr/lib/ocf")
+    return Path(os.environ.get("OCF_ROOT") or "/usr/lib/ocf")  # unguarded: the installed agents
 
 
 @functools.lru_cache(maxsize=256)
 def _metadata(agent: Agent, changed_ns: int, size: int) -> Metadata:
     """Run ``meta-data``. The modification time and size are part of the cache key."""
-    environment = {**os.environ, **agent.environment("metadata", {}, "", Path("/nonexistent"))}
+    environment = {**os.environ, **agent.environment("metadata", {}, "", GuardedPath("/nonexistent"))}
     result = run_command([str(agent.path), "meta-data"], environment, METADATA_TIMEOUT_MS)
     if result.overflowed:
         raise ClusterError("agent-broken", f"the agent {agent} prints endless metadata")

@@ -22,6 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import Capability
@@ -113,7 +114,7 @@ class GenericService(ResourceType):
             client = systemctl.Systemctl(_run)
             check_startable(client, unit_family.family_of(client, client.show([systemctl.unit_name(name)])[0]))
         else:
-            check_installed(Path(str(values.get("InitScriptFolder") or "")) / name)
+            check_installed(GuardedPath(str(values.get("InitScriptFolder") or "")) / name)
         return ()
 
     @classmethod
@@ -161,7 +162,7 @@ class GenericService(ResourceType):
         """Claim the unit under its real name and those that it runs, or the init script with its arguments."""
         typed = str(values["ServiceName"]).strip()
         if not systemctl.SYSTEMD_DIRECTORY.is_dir():
-            script = Path(str(values["InitScriptFolder"]), typed.removesuffix(".service"))
+            script = GuardedPath(str(values["InitScriptFolder"]), typed.removesuffix(".service"))
             return [f"unit:{script} {values['StartupParameters']}"]
         client = systemctl.Systemctl(_run)
         family = unit_family.family_of(client, client.show([systemctl.unit_name(typed)])[0])
@@ -269,7 +270,7 @@ class GenericService(ResourceType):
         if isinstance(unit, str) and systemctl.SYSTEMD_DIRECTORY.is_dir():
             SystemdUnit(unit, _run, _log, record).kill(KILL_TIMEOUT_MS)
         elif isinstance(script, str):
-            _stop_escaped_daemon(InitScript(Path(script), _run, _log))
+            _stop_escaped_daemon(InitScript(GuardedPath(script), _run, _log))
 
     def _service(self) -> SystemdUnit | InitScript:
         name = self._name()
@@ -279,7 +280,7 @@ class GenericService(ResourceType):
             )
         if not systemctl.SYSTEMD_DIRECTORY.is_dir():
             directory = text_property(self.resource, "InitScriptFolder")
-            return InitScript(Path(directory) / name, self._run, self.resource.log_warning)
+            return InitScript(GuardedPath(directory) / name, self._run, self.resource.log_warning)
         if self._unit is None:
             self._unit = SystemdUnit(name, self._run, self.resource.log_warning)
         return self._unit

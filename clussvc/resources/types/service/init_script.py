@@ -66,12 +66,12 @@ class InitScript:
         return result.status == 0
 
     def _exists(self) -> bool:
-        return os.access(self.path, os.X_OK)
+        return os.access(self.path, os.X_OK)  # unguarded: the administrator's script, which runs as root
 
 
 def check_installed(path: Path) -> None:
     """Raise ClusterError ``service-not-found`` if there is no such script."""
-    if not os.access(path, os.X_OK):
+    if not os.access(path, os.X_OK):  # unguarded: the administrator's script, which runs as root
         raise ClusterError(
             "service-not-found",
             f"this machine is not run by systemd and has no init script {path}: install the service on this node, or"

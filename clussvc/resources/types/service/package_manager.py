@@ -10,8 +10,8 @@ import struct
 from pathlib import Path
 from typing import Final
 
-DPKG: Final = Path("/var/lib/dpkg")
-RPM: Final = (Path("/var/lib/rpm"), Path("/usr/lib/sysimage/rpm"))
+DPKG: Final = Path("/var/lib/dpkg")  # unguarded: root's system directory
+RPM: Final = (Path("/var/lib/rpm"), Path("/usr/lib/sysimage/rpm"))  # unguarded: root's system directory
 ABANDONED_S: Final = 3_600
 """A package that was unpacked this long before a unit stopped is not part of the same upgrade."""
 

@@ -28,7 +28,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import CANNOT_ASK, Finished
 from clussvc.resources.types.service.unit_processes import members
 
-SYSTEMD_DIRECTORY: Final = Path("/run/systemd/system")
+SYSTEMD_DIRECTORY: Final = Path("/run/systemd/system")  # unguarded: root's system directory
 """Exists if systemd runs the machine, and may hold unit files until the next boot."""
 QUERY_TIMEOUT_MS: Final = 5_000
 """Timeout for a query. systemd replies in milliseconds unless it is reloading or re-executing itself."""

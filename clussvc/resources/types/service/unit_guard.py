@@ -18,7 +18,7 @@ from typing import Final
 from clussvc.linux.files import write_atomically
 from clussvc.resources.types.service import unit_override
 
-DIRECTORY: Final = Path("/etc/systemd/system")
+DIRECTORY: Final = Path("/etc/systemd/system")  # unguarded: root's system directory
 STEM: Final = "zz-guard-clussvc"
 _HOLDER: Final = "# ServiceName: "
 

@@ -51,7 +51,7 @@ def warnings_of(client: Systemctl, family: Sequence[UnitStatus]) -> Iterator[tup
 
 def _declared_wants() -> Iterator[tuple[str, str]]:
     """Yield pairs of a unit and one that it wants. Reads the files, because systemd knows only the loaded units."""
-    for directory in {Path(root, "systemd/system").resolve() for root in _ROOTS}:
+    for directory in {Path(root, "systemd/system").resolve() for root in _ROOTS}:  # unguarded: root's system directory
         for path in (*directory.glob("*.wants/*"), *directory.glob("*.requires/*")):
             yield path.parent.stem, path.name
         for path in (*directory.glob("*.*"), *directory.glob("*.d/*.conf")):
