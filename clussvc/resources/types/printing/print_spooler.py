@@ -24,7 +24,7 @@ from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort, Ver
 from clussvc.resources.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk import apparmor
 from clussvc.resources.sdk.change_checks import opening
-from clussvc.resources.sdk.paths import addresses, data_directory, link_from_disk, runtime_directory
+from clussvc.resources.sdk.paths import addresses, data_directory, link_from_disk, require_root_only, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items, with_port
 from clussvc.resources.sdk.server_checks import missing_directory, rejection
 from clussvc.resources.sdk.tcp_check import first_reply
@@ -129,9 +129,7 @@ class PrintSpooler(ServerType):
         directory = data_directory(self.resource, self.text("DefaultSpoolDirectory"), mode=0o755)
         # cupsd itself makes TempDir and CacheDir writable for its filters.
         for path in (directory, directory / DIRECTORIES["ServerRoot"], directory / DIRECTORIES["RequestRoot"]):
-            if exposure := GuardedPath(path).exposure():
-                problem = f"CUPS runs as root, so it cannot use {path}: {exposure}"
-                raise ClusterError("unsafe-path", f"{problem}. Let only root change it and the directories above it")
+            require_root_only("DefaultSpoolDirectory", path)
         runtime = runtime_directory(self.resource)
         if denial := _denial(directory, runtime):
             raise ClusterError("not-ready", denial)

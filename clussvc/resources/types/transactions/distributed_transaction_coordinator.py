@@ -15,11 +15,9 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
-from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import package_hint
-from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.resources.sdk.paths import data_directory
+from clussvc.resources.sdk.paths import data_directory, require_root_only
 from clussvc.resources.sdk.server import ServerType, Values, items
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 
@@ -105,9 +103,7 @@ class DistributedTransactionCoordinator(ServerType):
     def start(self) -> None:
         """Start the coordinator process, which resolves in-doubt transactions by itself."""
         log = data_directory(self.resource, self.text("LogPath")) / "log.db"
-        if exposure := GuardedPath(log).exposure():
-            problem = f"the coordinator runs as root, so it cannot use {log.parent}: {exposure}"
-            raise ClusterError("unsafe-path", f"{problem}. Let only root change it and the directories above it")
+        require_root_only("LogPath", log)
         settings = {**self.values, "Databases": _databases(self.values), "Address": self.address, "Log": str(log)}
         argv = [sys.executable, "-m", "clussvc.resources.types.transactions.coordinator_main"]
         self.resource.start_process(argv, environment={"CLUSSVC_SETTINGS": json.dumps(settings)})
