@@ -178,6 +178,11 @@ class GuardedPath(PosixPath):
 
     # --- contents -----------------------------------------------------------------------------------------------------
 
+    def open_chosen(self, user: str) -> IO[bytes]:
+        """Open a regular file for reading if the user, who has chosen the path, could read it too."""
+        with walking(self, follow=True, chosen_by=owner_ids(user, "")[0]) as walk:
+            return open(_reopen(walk, os.O_RDONLY, private=False), "rb")
+
     def open_descriptor(self, flags: int, mode: int = 0o666, *, user: str = "", private: bool = False) -> int:
         """Open a regular file like ``os.open``. A new file is given to ``user``.
 
@@ -363,7 +368,8 @@ class GuardedPath(PosixPath):
     def give_to(self, user: str, group: str = "") -> None:
         """Make a user the owner, with the ``group`` or the user's own.
 
-        If another user could have moved something else to this path, only an empty file or directory is given away.
+        If another user could have moved something else to this path, only an empty file is given away, or a
+        directory with nothing but that user's entries.
         """
         uid, gid = owner_ids(user, group)
         with walking(self, follow=True) as walk:
@@ -371,7 +377,7 @@ class GuardedPath(PosixPath):
             file = walk.existing()
             if (file.status.st_uid, file.status.st_gid) == (uid, gid):
                 return
-            if file.status.st_uid != uid and walk.exposure and not _is_empty(walk):
+            if file.status.st_uid != uid and walk.exposure and not _is_empty(walk, uid):
                 raise UnsafePathError(
                     f"{self} belongs to {describe_user(file.status.st_uid)} and is not empty, and {walk.exposure}."
                     f" If it is meant for {user}, change its owner with chown"
@@ -418,8 +424,10 @@ def _require_single_name(walk: Walk) -> None:
         raise UnsafePathError(f"{walk.path} is a hard link, and {walk.exposure}. Replace it by a copy")
 
 
-def _is_empty(walk: Walk) -> bool:
+def _is_empty(walk: Walk, uid: int) -> bool:
+    """Return whether the file that was reached holds nothing but what belongs to this user."""
     file = walk.existing()
     if file.is_directory:
-        return set(os.listdir(file.pinned)) <= {"lost+found"}
+        names = set(os.listdir(file.pinned)) - {"lost+found"}
+        return all(os.lstat(name, dir_fd=file.descriptor).st_uid == uid for name in names)
     return stat.S_ISREG(file.status.st_mode) and file.status.st_size == 0 and file.status.st_nlink == 1

@@ -209,6 +209,23 @@ def test_a_directory_of_root_is_given_away_only_if_it_is_empty_or_cannot_have_be
     assert [(top / name).stat().st_uid for name in ("home/new", "public", "home/data")] == [UID, UID, 0]
 
 
+def test_a_directory_that_root_has_made_for_a_users_data_is_given_away(top):
+    (top / "home/new").mkdir()
+    (top / "volume").rename(top / "home/new/data")
+
+    GuardedPath(top, "home/new").give_to(USER)
+
+    assert (top / "home/new").stat().st_uid == UID
+
+
+def test_a_file_that_a_user_has_chosen_is_read_with_that_users_rights(top):
+    with GuardedPath(top, "public/note").open_chosen(USER) as file:
+        assert file.read() == b"MARK"
+    for name in ("public/key", "private/inner/note"):
+        with pytest.raises(UnsafePathError, match="was chosen by"):
+            GuardedPath(top, name).open_chosen(USER)
+
+
 @pytest.mark.parametrize(
     "use",
     [
