@@ -18,10 +18,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import signal
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from pathlib import Path
 from typing import Any, ClassVar, Final, TypeVar
 
 from clussvc.linux.process.tree import started_at
@@ -46,13 +44,14 @@ from clussvc.resources.types.postgresql.replication.standby_cluster import is_st
 from clussvc.resources.types.postgresql.replication.sync import BEGIN_SEGMENT, SyncStandbyManager
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
-from clussvc.resources.types.postgresql.server.data_sets import make_directory
+from clussvc.resources.types.postgresql.server.data_sets import make_wal_directory
 from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, check_server, free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
 from clussvc.resources.types.postgresql.server.recovery import describe_recovery, recovery_state, wait_while_recovering
 from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains, shutdown_checkpoint
 from clussvc.resources.types.postgresql.server.timelines import fill_gaps, newest_timeline
+from clussvc.resources.types.postgresql.server.user_access import free_bytes, signal_process
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 
 REPLICA_TYPE: Final = "PostgreSQL Copy"
@@ -312,11 +311,11 @@ class PostgreSQLPrimary(ResourceType):
             return has_exited
 
         layout.mark_stopped(server)
-        os.kill(server, signal.SIGINT)
+        signal_process(server, layout.user, signal.SIGINT)
         limit_ms = self.resource.stop_left_ms()
         with (
-            blockers.ending_senders(self._senders),
-            blockers.ending_senders(self._out_of_sync_senders, blockers.OUT_OF_SYNC_TIMEOUT_S),
+            blockers.ending_senders(self._senders, layout.user),
+            blockers.ending_senders(self._out_of_sync_senders, layout.user, blockers.OUT_OF_SYNC_TIMEOUT_S),
         ):
             wait_for(self.resource, has_stopped, "the primary did not stop", limit_ms=limit_ms, every_ms=5)
 
@@ -354,11 +353,7 @@ class PostgreSQLPrimary(ResourceType):
         """Check that the promoted server runs and, if another replica could take over, that it has disk space."""
         if self._standby:
             return self._standby.responds()
-        if (
-            (sync := self._sync)
-            and sync.has_sync_standby
-            and shutil.disk_usage(self._layout.data).free < FREE_BYTES_MIN
-        ):
+        if (sync := self._sync) and sync.has_sync_standby and free_bytes(self._layout.data) < FREE_BYTES_MIN:
             raise ClusterError("disk-full", f"the disk of {self._layout.data} is full: free some space, or enlarge it")
         if sync and self._probe is not None:
             self._check_writes(stalled=self._probe.is_stalled, can_fail_over=sync.has_sync_standby)
@@ -418,7 +413,7 @@ class PostgreSQLPrimary(ResourceType):
             programs,
             layout.user,
             "--wal-segsize=4",
-            *([f"--waldir={make_directory(layout, Path(str(wal)))}"] if wal else []),
+            *([f"--waldir={make_wal_directory(layout, str(wal))}"] if wal else []),
             mark=lambda new: record_origin(layout, Origin.MADE, new),
         )
         self.resource.log_information(f"a new database was created in {layout.data}")

@@ -20,6 +20,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
@@ -244,7 +245,7 @@ class PostgreSQLReplica(RebuildableType):
         """Check that the programs and libpq are installed, the user exists, and the port is free."""
         layout = ReplicaLayout.of(values)
         programs = data.find_programs(str(values["ProgramFolder"]), data.version_of(layout.data))
-        runs = layout.data.exists() and data.processes_in(layout.data)  # Another instance of the same group.
+        runs = data.processes_in(layout.data)  # Another instance of the same group.
         needed = ("postgres", "psql", "pg_basebackup", "pg_rewind")
         problems = missing(
             programs=[str(programs / name) for name in needed],
@@ -263,7 +264,7 @@ class PostgreSQLReplica(RebuildableType):
         return [*super().claims(values), f"directory:{values['Folder']}/data"]
 
     @classmethod
-    def data_directory(cls, values: Mapping[str, PropertyValue]) -> Path:
+    def data_directory(cls, values: Mapping[str, PropertyValue]) -> GuardedPath:
         """Return the data directory below Folder."""
         return ReplicaLayout.of(values).data
 

@@ -24,6 +24,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -62,6 +63,7 @@ from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.recovery import describe_recovery, recovery_state, wait_while_recovering
 from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, ServerLog, log_file_of
 from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.value_rules import check_absolute
 
@@ -175,7 +177,9 @@ class PostgreSQL(ResourceType):
         problems, directory = check_running_server(values, trial), trial.path_on_disk(str(values["DataFolder"]))
         if directory is not None and not trial.changed:
             points = (each.properties.get("MountPoint") for each in trial.providers("Physical Disk"))
-            problems += shared_files.stray_links(directory, [Path(str(each)) for each in points if each])
+            problems += shared_files.stray_links(
+                GuardedPath(directory), [GuardedPath(str(each)) for each in points if each]
+            )
         return problems
 
     @classmethod
@@ -222,7 +226,9 @@ class PostgreSQL(ResourceType):
             self.resource.properties["Initialize"] = 0
         data.check(directory, user)
         data.refuse_second_server(directory)
-        rules = shared_files.use_copied_rule_files(directory, self._disks(), is_first_start=not self._text("Version"))
+        rules = shared_files.use_copied_rule_files(
+            directory, self._disks(), user, is_first_start=not self._text("Version")
+        )
         for name, path in rules.items():
             self.resource.log_information(f"{name} named a file outside the group's disks; {path} is used instead")
         self.resource.properties["Version"] = data.version_of(directory)
@@ -282,7 +288,7 @@ class PostgreSQL(ResourceType):
         for pid in data.processes_in(self._data_directory()):
             with contextlib.suppress(OSError):
                 if pid != server.pid and b" archiver" in Path(f"/proc/{pid}/cmdline").read_bytes():
-                    os.kill(pid, signal.SIGTERM)
+                    signal_process(pid, self._text("User"), signal.SIGTERM)
         if server.wait(limit_ms) is None:
             self.resource.log_warning(
                 f"archive_command did not finish within {limit_ms / 1000:g} s and is interrupted. If it leaves a"
@@ -383,7 +389,7 @@ class PostgreSQL(ResourceType):
     def _report_refusal(self, output: str) -> None:
         user, refusal = self._text("User"), ClusterError(LOCKED_OUT, output.rpartition(" failed: ")[2])
         try:  # psql does not show the SQLSTATE of a refused connection.
-            SqlSession(self._data_directory(), self._port(), user).close()
+            SqlSession(self._data_directory(), self._port(), user, owner=user).close()
         except ClusterError as error:
             if error.code == SERVER_FULL:
                 refusal = error
@@ -412,7 +418,7 @@ class PostgreSQL(ResourceType):
     def _warn_of_local_files(self) -> None:
         directory, disks = self._data_directory(), self._disks()
         with contextlib.suppress(OSError):  # A tablespace can be dropped at any time.
-            names = " and ".join(shared_files.local_rule_files(directory, disks))
+            names = " and ".join(shared_files.local_rule_files(directory, disks, self._text("User")))
             rules = names and (
                 f"the rules in {names} do not move with the group, and can differ between nodes. Copy them into"
                 f" {directory}, and remove {names} from postgresql.conf"
@@ -421,9 +427,9 @@ class PostgreSQL(ResourceType):
             update_warning(self.resource, "rules", rules)
             update_warning(self.resource, "links", stray)
 
-    def _disks(self) -> list[Path]:
+    def _disks(self) -> list[GuardedPath]:
         points = (each.properties.get("MountPoint") for each in self.resource.providers("Physical Disk"))
-        return [Path(str(each)) for each in points if each]
+        return [GuardedPath(str(each)) for each in points if each]
 
     def _on_exit(self) -> None:
         self.resource.unwatch_fd(self._pidfd)
@@ -431,10 +437,10 @@ class PostgreSQL(ResourceType):
             output = data.failure_reason(self._log.tail()) if (self._server.ended or 0) > 0 else ""
             self.resource.failed(output or self._server.describe_end())
 
-    def _data_directory(self) -> Path:
+    def _data_directory(self) -> GuardedPath:
         return on_disk(self.resource, self._text("DataFolder"))
 
-    def _programs(self, directory: Path) -> Path:
+    def _programs(self, directory: GuardedPath) -> Path:
         return data.find_programs(self._text("ProgramFolder"), data.version_of(directory))
 
     def _port(self) -> int:

@@ -5,11 +5,11 @@ import itertools
 import struct
 import subprocess
 from collections import defaultdict
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveMark, ArchiveSpool
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
@@ -92,7 +92,7 @@ def test_a_large_backlog_is_retained_in_place_until_it_is_sent(tmp_path, monkeyp
 
 def test_a_backlog_without_room_allows_a_start_but_no_rewind(tmp_path, monkeypatch):
     worker = archiver(layout_in(tmp_path), "false")
-    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=SIZE))
+    monkeypatch.setattr(f"{ArchiveSpool.__module__}.free_bytes", lambda _: SIZE)
     worker.before_start()
     with pytest.raises(ClusterError, match="no room"):
         worker.protect_backlog()
@@ -123,7 +123,7 @@ def texts(data):
 
 @pytest.mark.parametrize("renames", range(8))
 def test_an_exchange_that_is_interrupted_at_any_rename_is_completed(tmp_path, monkeypatch, renames):
-    layout, count, rename = layout_in(tmp_path), itertools.count(), Path.rename
+    layout, count, rename = layout_in(tmp_path), itertools.count(), GuardedPath.rename
     data_set(layout, "")
     data_set(layout, "staged")
 
@@ -132,7 +132,7 @@ def test_an_exchange_that_is_interrupted_at_any_rename_is_completed(tmp_path, mo
         if next(count) == renames:
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(Path, "rename", crashing)
+    monkeypatch.setattr(GuardedPath, "rename", crashing)
     with pytest.raises(KeyboardInterrupt):
         data_sets.exchange(layout, use="staged", keep_as="kept")
     assert not layout.has_data
@@ -167,7 +167,7 @@ def test_a_standby_keeps_the_settings_of_its_source_but_not_its_archive(tmp_path
 
     assert adapt_inherited(layout, layout.data, defaultdict(lambda: "500")) == ["pg_hba.conf", "pg_ident.conf"]
 
-    found = read_settings(layout.data / "postgresql.conf")
+    found = read_settings(layout.data / "postgresql.conf", user=layout.user)
     assert (found["work_mem"], found["max_connections"]) == ("8MB", "500")
     assert not found.keys() & {"archive_command", "ident_file"}
 

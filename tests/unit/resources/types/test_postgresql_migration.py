@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration import pg_upgrade, prerequisites, relocation
 from clussvc.resources.types.postgresql.migration.config_import import ImportedConfig
@@ -28,7 +29,7 @@ def write(root: Path, files: dict[str, str]) -> None:
         (root / name).write_bytes(os.fsencode(text))
 
 
-def debian(root: Path) -> tuple[Path, Path]:
+def debian(root: Path) -> tuple[GuardedPath, GuardedPath]:
     main = f"data_directory = '{root}/main'\ninclude_dir 'conf.d' # Ren\udce9\nssl_key_file = '{root}/etc/own.key'\n"
     files = {"etc/postgresql.conf": main, "etc/own.key": "key", "etc/start.conf": "auto\n", "wal/segment": "wal"}
     files |= {"etc/conf.d/a.conf": "include '../../site/b.conf'\n", "site/b.conf": "work_mem = 7MB\n"}
@@ -36,26 +37,19 @@ def debian(root: Path) -> tuple[Path, Path]:
     files |= {"main/PG_VERSION": "15\n", "main/base/1": "rows", "main/postgresql.auto.conf": "primary_slot_name = a\n"}
     write(root, files)
     (root / "main/pg_wal").symlink_to("../wal")
-    return root / "main", root / "etc/postgresql.conf"
+    return GuardedPath(root, "main"), GuardedPath(root, "etc/postgresql.conf")
 
 
 def test_an_imported_configuration_needs_no_file_outside_the_data(tmp_path: Path) -> None:
-    imported = ImportedConfig(*debian(tmp_path / "old"), lambda _: True)
+    imported = ImportedConfig(*debian(tmp_path / "old"), USER)
     (tmp_path / "old").rename(tmp_path / "gone")
     write(tmp_path / "new", imported.files)
 
-    assert {"work_mem": "7MB", "ssl_key_file": "own.key"} == read_settings(tmp_path / "new/postgresql.conf")
+    assert {"work_mem": "7MB", "ssl_key_file": "own.key"} == read_settings(tmp_path / "new/postgresql.conf", user=USER)
     assert "ann\n" == imported.files[imported.files["pg_hba.conf"].split('"')[1]]
     assert "key" == imported.files["own.key"]
     assert b"Ren\xe9" in (tmp_path / "new/postgresql.conf").read_bytes()
     assert not imported.problems
-
-
-def test_a_file_that_the_server_cannot_read_is_not_imported(tmp_path: Path) -> None:
-    imported = ImportedConfig(*debian(tmp_path), lambda path: path.name != "users")
-
-    assert "ann\n" not in imported.files.values()
-    assert "site/users is missing or the server cannot read it" in imported.problems[0]
 
 
 @pytest.mark.parametrize("directory", ["SQL", "main/SQL"])
@@ -64,11 +58,11 @@ def test_data_survive_a_crash_at_every_rename(tmp_path: Path, monkeypatch, direc
     left = -1
 
     def crashing(real):
-        def rename(*args):
+        def rename(*args, **options):
             nonlocal left
             if (left := left - 1) == -1:
                 raise Crash
-            real(*args)
+            real(*args, **options)
 
         return rename
 
@@ -79,7 +73,7 @@ def test_data_survive_a_crash_at_every_rename(tmp_path: Path, monkeypatch, direc
         source, config = debian(tmp_path / str(point))
         layout = ReplicaLayout(directory=source.parent / directory, port=1, user=USER)
         layout.directory.mkdir()
-        relocation.begin(layout, source, config, ImportedConfig(source, config, lambda _: True))
+        relocation.begin(layout, source, config, ImportedConfig(source, config, USER))
         left = point
         for step, data in ((relocation.move_in, layout.data), (relocation.move_out, source)):
             try:
@@ -92,7 +86,7 @@ def test_data_survive_a_crash_at_every_rename(tmp_path: Path, monkeypatch, direc
                 (data / each).read_text() for each in ("PG_VERSION", "base/1", "pg_wal/segment")
             ]
             assert (data == source) == (config.with_name("start.conf").read_text() == "auto\n")
-            assert (data == source) == bool(read_settings(data / "postgresql.auto.conf"))
+            assert (data == source) == bool(read_settings(data / "postgresql.auto.conf", user=USER))
         if left >= 0:
             break
     assert point > 10

@@ -9,14 +9,12 @@ from __future__ import annotations
 
 import contextlib
 import re
-import shutil
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.data_directory import system_identifier
 from clussvc.resources.types.postgresql.server.data_sets import make_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -28,6 +26,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
     segment_start,
     segment_suffix,
 )
+from clussvc.resources.types.postgresql.server.user_access import copy_file, free_bytes
 
 SEGMENT: Final = re.compile("[0-9A-F]{24}")
 COPIED_BYTES_MAX: Final = 256 << 20
@@ -64,17 +63,17 @@ class ArchiveSpool:
         self._status = self._wal / "archive_status"
         self.directory = layout.directory / "unarchived"
 
-    def files(self) -> list[Path]:
+    def files(self) -> list[GuardedPath]:
         """Return the spooled files in the order of sending: history files from the newest, then the others."""
         found = sorted(self.directory.glob("[0-9A-F]*"))
         histories = [each for each in found if each.suffix == ".history"]
         return [*reversed(histories), *(each for each in found if each.suffix != ".history")]
 
-    def ready(self) -> list[Path]:
+    def ready(self) -> list[GuardedPath]:
         """Return the status files of the WAL that waits for the server's archiver."""
         return sorted(self._status.glob("*.ready"))
 
-    def waiting(self) -> list[Path]:
+    def waiting(self) -> list[GuardedPath]:
         """Return the WAL files that wait for the server's archiver."""
         return [path for each in self.ready() if (path := self._wal / each.stem).exists()]
 
@@ -82,13 +81,13 @@ class ArchiveSpool:
         """Copy the backlog of a former primary, unless it exceeds the limit or half of the free space."""
         waiting = self.waiting()
         size = sum(each.stat().st_size for each in waiting)
-        if size > min(shutil.disk_usage(self._layout.directory).free // 2, limit_bytes or size):
+        if size > min(free_bytes(self._layout.directory) // 2, limit_bytes or size):
             return False
         for path in waiting:
             self._add(path.name)
         return True
 
-    def release(self, path: Path) -> None:
+    def release(self, path: GuardedPath) -> None:
         """Record that a spooled or waiting file has been sent."""
         if path.parent == self.directory:
             path.unlink()
@@ -163,7 +162,7 @@ class ArchiveSpool:
         except (FileNotFoundError, struct.error):
             return False
 
-    def set_aside(self, path: Path) -> Path:
+    def set_aside(self, path: GuardedPath) -> GuardedPath:
         """Copy a file to where it is kept but no longer sent, and return that directory."""
         make_directory(self._layout, self.directory)
         self._copy(path, directory := self.directory / "refused")
@@ -173,11 +172,11 @@ class ArchiveSpool:
         self._copy(self._wal / name, self.directory)
         self._mark_done(name)
 
-    def _copy(self, source: Path, directory: Path) -> None:
+    def _copy(self, source: GuardedPath, directory: GuardedPath) -> None:
         target = make_directory(self._layout, directory) / source.name
         if not target.exists():
-            content, temporary = source.read_bytes(), directory / "copying"
-            replace_file(target, content, mode=0o600, durable=True, temporary=temporary, owner=self._layout.user)
+            with source.open("rb") as file:
+                copy_file(file, target, directory / "copying")
 
     def _mark_done(self, name: str) -> None:
         self._layout.write(f"data/pg_wal/archive_status/{name}.done", "")

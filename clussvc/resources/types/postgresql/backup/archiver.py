@@ -9,10 +9,10 @@ import contextlib
 import re
 import threading
 import time
-from pathlib import Path
 from typing import Final
 
 from clussvc import masking
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
@@ -92,7 +92,7 @@ class ArchiveWorker(Worker):
         """Keep a standby from recycling a backlog that has stayed in pg_wal."""
         return {"wal_keep_size": f"{KEEP_ALL_MB if self._holding else self.server.values['KeepMB']}MB"}
 
-    def _unsent(self) -> list[Path]:
+    def _unsent(self) -> list[GuardedPath]:
         return [*self._spool.files(), *(self._spool.waiting() if self._holding else ())]
 
     @property
@@ -106,14 +106,15 @@ class ArchiveWorker(Worker):
 
     def finish(self) -> None:
         """Try briefly to send the spool, because nothing is sent while the replica is offline."""
-        with contextlib.suppress(ClusterError, OSError):
+        with contextlib.suppress(ClusterError, OSError, ValueError):
             self.before_start()
             if self._unsent() and (command := self._command()):
                 self._send_spool(command, limit_ms=int(SENDING_S * 1000))
-        if waiting := self._unsent():
-            self.server.resource.report_event(
-                f"the archive may lack {len(waiting)} WAL files until this replica starts"
-            )
+        with contextlib.suppress(OSError):
+            if waiting := self._unsent():
+                self.server.resource.report_event(
+                    f"the archive may lack {len(waiting)} WAL files until this replica starts"
+                )
 
     def poll(self) -> None:
         """Take over after a promotion, send spooled files, and pass on the mark."""
@@ -216,7 +217,7 @@ class ArchiveWorker(Worker):
         finally:
             self._sending.release()
 
-    def _send(self, command: str, path: Path, limit_ms: int) -> bool:
+    def _send(self, command: str, path: GuardedPath, limit_ms: int) -> bool:
         """Archive one file, and return whether the spool no longer needs it."""
         if path.suffix == ".history":
             if self._archived_size(path.name, limit_ms):
@@ -257,7 +258,7 @@ class ArchiveWorker(Worker):
         finally:
             fetched.unlink(missing_ok=True)
 
-    def _run_command(self, command: str, name: str, path: Path, limit_ms: int) -> Finished:
+    def _run_command(self, command: str, name: str, path: GuardedPath, limit_ms: int) -> Finished:
         layout = self.server.layout
         # Commands may rely on %p being relative to the data directory, but pgBackRest refuses "..".
         relative = "pgbackrest" not in command and not layout.data.is_symlink()
@@ -268,7 +269,9 @@ class ArchiveWorker(Worker):
         )
 
     def _settings(self) -> dict[str, str]:
-        return read_settings(self.server.layout.directory / FILE, self.server.layout.data / AUTO_CONF)
+        return read_settings(
+            self.server.layout.directory / FILE, self.server.layout.data / AUTO_CONF, user=self.server.layout.user
+        )
 
     def _command(self) -> str:
         """Return archive_command if only primaries archive. With archive_mode=always, replicas do it themselves."""

@@ -6,10 +6,10 @@ import contextlib
 import json
 import re
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import sync_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.sdk.replication.kept_data import KeptData, disk_usage_bytes
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.server import data_sets
@@ -26,23 +26,28 @@ def kept_labels(layout: ReplicaLayout) -> list[str]:
     return [each for each in data_sets.labels(layout) if each == STAGED or each.startswith("before-")]
 
 
+def _record_path(layout: ReplicaLayout, name: str) -> GuardedPath:
+    data_sets.require_label(name)
+    return layout.directory / f"{name}.json"
+
+
 def read_record(layout: ReplicaLayout, name: str) -> dict[str, Any]:
     """Return a record; empty if there is none."""
     try:
-        return dict(json.loads((layout.directory / f"{name}.json").read_text()))
+        return dict(json.loads(_record_path(layout, name).read_text()))
     except FileNotFoundError:
         return {}
 
 
 def write_record(layout: ReplicaLayout, name: str, record: Mapping[str, Any]) -> None:
     """Write a record durably."""
-    layout.write(f"{name}.json", json.dumps(record), durable=True)
+    layout.write(_record_path(layout, name).name, json.dumps(record), durable=True)
 
 
 def remove_record(layout: ReplicaLayout, name: str) -> None:
     """Remove a record durably, if there is one."""
     with contextlib.suppress(FileNotFoundError):
-        (layout.directory / f"{name}.json").unlink()
+        _record_path(layout, name).unlink()
         sync_directory(layout.directory)
 
 
@@ -52,7 +57,7 @@ def discard(layout: ReplicaLayout, label: str) -> None:
     data_sets.remove(layout, label)
 
 
-def size_bytes(data: Path) -> int:
+def size_bytes(data: GuardedPath) -> int:
     """Return the disk space of a set, with its tablespaces and WAL."""
     return disk_usage_bytes(data, *data_sets.links_in(data).values())
 
@@ -85,7 +90,7 @@ def discard_unused(layout: ReplicaLayout, label: str) -> None:
         discard(layout, label)
 
 
-def set_recovery(layout: ReplicaLayout, data: Path, settings: Mapping[str, str]) -> None:
+def set_recovery(layout: ReplicaLayout, data: GuardedPath, settings: Mapping[str, str]) -> None:
     """Replace the recovery settings of a set. The replica resource then recognises it as a restore."""
     lines = (data / AUTO_CONF).read_text().splitlines() if (data / AUTO_CONF).exists() else []
     lines = [each for each in lines if not _OF_RECOVERY.fullmatch(name_in(each))]

@@ -6,10 +6,10 @@ import re
 import shlex
 import subprocess
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 from typing import Final
 
 from clussvc import masking
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.replicas import REPEATABLE_BACKUP_OPTIONS
 from clussvc.resources.sdk.server import listed
@@ -106,7 +106,7 @@ def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
         yield "BackupOptions names no repository; give an absolute path as repo1-path (--repository)"
 
 
-def config_text(values: Mapping[str, PropertyValue], state: Path | None = None) -> str:
+def config_text(values: Mapping[str, PropertyValue], state: GuardedPath | None = None) -> str:
     """Return the configuration file, with its secrets. ``state`` is an existing directory for locks, spool and logs."""
     layout = ReplicaLayout.of(values)
     general = {
@@ -127,7 +127,7 @@ def config_text(values: Mapping[str, PropertyValue], state: Path | None = None) 
 
 
 def restore_arguments(
-    layout: ReplicaLayout, label: str, *, backup: str, tablespaces: Mapping[str, Path], wal: Path | None
+    layout: ReplicaLayout, label: str, *, backup: str, tablespaces: Mapping[str, GuardedPath], wal: GuardedPath | None
 ) -> list[str]:
     """Create the directories of a labelled data set, and return the arguments that restore a backup into it.
 
@@ -138,7 +138,7 @@ def restore_arguments(
     arguments = ["restore", f"--pg1-path={data}", f"--set={backup}", "--type=standby", "--target-timeline=current"]
     homes = {f"--tablespace-map={oid}": home for oid, home in tablespaces.items()}
     for option, home in (homes | ({"--link-map=pg_wal": wal} if wal else {})).items():
-        arguments.append(f"{option}={data_sets.make_directory(layout, data_sets.beside(home, label))}")
+        arguments.append(f"{option}={data_sets.make_location(layout, home, label)}")
     return arguments
 
 

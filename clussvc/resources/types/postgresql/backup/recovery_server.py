@@ -7,9 +7,7 @@ could not do before the data are consistent.
 from __future__ import annotations
 
 import contextlib
-import os
 import re
-import shutil
 import signal
 import threading
 import time
@@ -18,6 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
@@ -26,6 +25,7 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import STOP_TARGETS, conf_text
 from clussvc.resources.types.postgresql.server.timelines import lsn_of, offset_of
+from clussvc.resources.types.postgresql.server.user_access import free_bytes, signal_process
 
 RESERVE_BYTES: Final = 256 << 20
 """The disk space that a restore leaves to the running database."""
@@ -57,9 +57,9 @@ _NEW_TABLESPACE: Final = re.compile(r"WAL redo at (\w+/\w+) for Tablespace/CREAT
 class RecoveryServer:
     """One recovery. After ``run``, the attributes describe where it has ended."""
 
-    def __init__(self, context: Job, repository: Repository, data: Path, programs: Path) -> None:
+    def __init__(self, context: Job, repository: Repository, data: GuardedPath, programs: Path) -> None:
         self._context, self._repository, self._data, self._programs = context, repository, data, programs
-        self._private = replace(context.layout, directory=Path(str(repository.values["Folder"])))
+        self._private = replace(context.layout, directory=GuardedPath(str(repository.values["Folder"])))
         self._limits: dict[str, str] = {}
         self._error: ClusterError | None = None
         self._consistent = self._accepts = self._ended = self._stopping = False
@@ -69,7 +69,7 @@ class RecoveryServer:
         self.offset = self.segment_bytes = 0
         self.lsn = self.last_commit = self.archive_error = ""
 
-    def run(self, configuration: Path, target: Mapping[str, str]) -> None:
+    def run(self, configuration: GuardedPath, target: Mapping[str, str]) -> None:
         """Replay up to the target or to the end of the archive, and shut down. Raises ClusterError."""
         private = self._private
         private.write("hba.conf", private.own_rules)
@@ -152,8 +152,9 @@ class RecoveryServer:
 
     def _stop(self) -> None:
         self._stopping = True
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            os.kill(int((self._data / "postmaster.pid").read_text().split()[0]), signal.SIGINT)
+        with contextlib.suppress(FileNotFoundError):
+            postmaster = int((self._data / "postmaster.pid").read_text().split()[0])
+            signal_process(postmaster, self._private.user, signal.SIGINT)
 
     def _check(self, output: str) -> None:
         if self._error is not None:
@@ -175,22 +176,21 @@ class RecoveryServer:
         raise ClusterError("recovery-failed", f"the recovery failed: {reason}. {remedy}")
 
 
-def require_reserve(data: Path) -> None:
+def require_reserve(data: GuardedPath) -> None:
     """Raise ClusterError(``disk-full``) if a disk of this data set is almost full."""
     for path in (data, *data_sets.links_in(data).values()):
-        if shutil.disk_usage(path).free < RESERVE_BYTES:
+        if free_bytes(path) < RESERVE_BYTES:
             raise ClusterError(
                 "disk-full", f"the disk of {path} is almost full. Free some space, or use another --node"
             )
 
 
-def stop_leftover_server(data: Path) -> None:
+def stop_leftover_server(data: GuardedPath, user: str) -> None:
     """Stop the temporary server of a job that was killed."""
     deadline_s = time.monotonic() + ANSWER_TIMEOUT_S
     while pids := data_directory.processes_in(data):
         if time.monotonic() > deadline_s:
             raise ClusterError("still-running", f"the processes {pids} use {data}. Stop them")
         for pid in pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGQUIT)
+            signal_process(pid, user, signal.SIGQUIT)
         time.sleep(0.1)

@@ -10,16 +10,19 @@ import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import Any, Final
 
 from clussvc import masking
+from clussvc.linux.guarded import GuardedPath
+from clussvc.linux.guarded.path import READ_BYTES_MAX
+from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import Archive, Catalog, History
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.user_access import chunks_of, temporary_directory
 
 Run = Callable[[Sequence[str]], Finished]
 """Runs a command as the server's user."""
@@ -41,11 +44,11 @@ class Repository:
         if not shutil.which("pgbackrest"):
             raise ClusterError("program-not-found", "pgBackRest is not installed. Install the package pgbackrest")
         # The runners mix warnings into the output, and keep only the end of a long one.
-        with tempfile.NamedTemporaryFile("r", errors="replace", prefix="clussvc-pgbackrest-") as output:
-            shutil.chown(output.name, str(self.values["User"]))
+        with tempfile.NamedTemporaryFile("rb", prefix="clussvc-pgbackrest-") as output:
+            os.fchown(output.fileno(), *owner_ids(str(self.values["User"]), ""))
             argv = pgbackrest.session_command(self.values, *_WARNINGS_TO_STDERR, *arguments)
             done = self._run(["sh", "-c", 'exec "$@" >"$0"', output.name, *argv])
-            text = output.read()
+            text = b"".join(chunks_of(output, output.name, READ_BYTES_MAX)).decode(errors="replace")
             # Newer versions warn about the configuration on standard output, whatever the log levels are.
             if found := re.search(r"WARN: configuration file contains (.*option '.*')", f"{done.output}\n{text}"):
                 raise ClusterError(FAILED, f"pgBackRest rejects the {found[1]}. Correct or remove it")
@@ -68,12 +71,12 @@ class Repository:
             raise ClusterError("other-database", f"{self.name} {problem}. Use another stanza or repository")
         return found
 
-    def tablespaces(self, backup: str) -> dict[str, Path]:
+    def tablespaces(self, backup: str) -> dict[str, GuardedPath]:
         """Return the locations of a backup's tablespaces, by OID."""
         found = self._info(f"--set={backup}")["backup"]
         if not found:
             raise self.failure(f"the backup {backup} no longer exists")
-        return {str(each["oid"]): Path(each["destination"]) for each in found[0].get("tablespace") or ()}
+        return {str(each["oid"]): GuardedPath(each["destination"]) for each in found[0].get("tablespace") or ()}
 
     def histories(self, archive: Archive) -> dict[int, History]:
         """Return the history files by timeline, without the placeholders for skipped numbers."""
@@ -112,9 +115,9 @@ def opened(values: Mapping[str, PropertyValue], run: Run) -> Iterator[Repository
     """Open a repository with a temporary configuration, which need not be that of a running replica."""
     if problems := list(pgbackrest.problems(values)):
         raise ClusterError("bad-property", "; ".join(problems))
+    # unguarded: the directory is root's own
     parent = "/run" if os.access("/run", os.W_OK) else None  # The secrets then do not outlast a crash.
-    with tempfile.TemporaryDirectory(prefix="clussvc-pgbackrest-", dir=parent) as directory:
-        layout = replace(ReplicaLayout.of(values), directory=Path(directory))
+    with temporary_directory(str(values["User"]), "clussvc-pgbackrest-", parent) as directory:
+        layout = replace(ReplicaLayout.of(values), directory=directory)
         layout.write(pgbackrest.CONFIG, pgbackrest.config_text(values, layout.directory))
-        shutil.chown(directory, layout.user)
-        yield Repository({**values, "Folder": directory}, run)
+        yield Repository({**values, "Folder": str(directory)}, run)

@@ -124,7 +124,11 @@ class BackupWorker(Worker):
         values = self._values
         command = managed_archive_command(values)
         self._archived |= bool(command)
-        own = read_settings(self.server.layout.data / "postgresql.conf") if self._archived else {}
+        own = (
+            read_settings(self.server.layout.data / "postgresql.conf", user=self.server.layout.user)
+            if self._archived
+            else {}
+        )
         own |= {name.lower(): value for name, value in pgbackrest.pairs(values, "Settings").items()}
         if command:
             # A standby cluster has archive_mode on, so that its promotion needs no restart.

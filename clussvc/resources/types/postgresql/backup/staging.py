@@ -5,13 +5,11 @@ The result has all the WAL that it needs in pg_wal, so its promotion does not de
 
 from __future__ import annotations
 
-import os
-import shutil
 from collections.abc import Mapping
 from dataclasses import asdict
-from pathlib import Path
 from typing import Any
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import kept_data, pgbackrest
 from clussvc.resources.types.postgresql.backup.catalog import Backup
@@ -31,6 +29,7 @@ from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
 from clussvc.resources.types.postgresql.server.data_directory import parse_control
 from clussvc.resources.types.postgresql.server.timelines import history_name, segment_start, segment_suffix
+from clussvc.resources.types.postgresql.server.user_access import free_bytes
 
 
 class Staging:
@@ -47,7 +46,7 @@ class Staging:
         """Return where the recovery has ended. After an error, the set is kept only if a repetition can continue."""
         data_sets.make_directory(self._layout, self._layout.directory)
         data_sets.finish_exchange(self._layout)
-        stop_leftover_server(self._data)
+        stop_leftover_server(self._data, self._layout.user)
         resumed = self._resumable()
         attempts = [each for each in self._plan.backups if each.label != resumed]
         while True:
@@ -76,7 +75,9 @@ class Staging:
             parent = data_sets.make_directory(layout, layout.directory / "tablespaces")
             tablespaces = {oid: parent / oid for oid in tablespaces}
         configured = str(self._context.values.get("WalFolder") or "")
-        wal = data_sets.links_in(layout.data).get(layout.data / "pg_wal", Path(configured) if configured else None)
+        wal = data_sets.links_in(layout.data).get(layout.data / "pg_wal")
+        if configured and wal in (None, GuardedPath(configured)):
+            wal = data_sets.make_wal_directory(layout, configured)
         for home in filter(None, (*tablespaces.values(), wal)):
             data_sets.require_free(layout, home, self._plan.archive.version, is_wal=home == wal)
         self._require_space(backup, tablespaces)
@@ -96,10 +97,10 @@ class Staging:
         self._adapt_settings()
         return backup.label
 
-    def _require_space(self, backup: Backup, tablespaces: Mapping[str, Path]) -> None:
+    def _require_space(self, backup: Backup, tablespaces: Mapping[str, GuardedPath]) -> None:
         places = [self._layout.directory, *tablespaces.values()]
-        existing = (next(filter(Path.exists, (each, *each.parents))) for each in places)
-        free = sum({each.stat().st_dev: shutil.disk_usage(each).free for each in existing}.values())
+        existing = (next(filter(GuardedPath.exists, (each, *each.parents))) for each in places)
+        free = sum({each.stat().st_dev: free_bytes(each) for each in existing}.values())
         if free < (needed := backup.size_bytes + RESERVE_BYTES):
             problem = f"the restore needs {needed >> 20} MiB beside the present data, but {free >> 20} MiB are free"
             raise ClusterError("disk-full", f"{problem}. Free some space, or use another --node")
@@ -190,7 +191,7 @@ class Staging:
 
     def _remove_dropped_tablespaces(self) -> None:
         """Remove the links that a replayed DROP TABLESPACE could not remove from the read-only pg_tblspc."""
-        for link, location in data_sets.links_in(self._data).items():
-            if not os.listdir(location):
+        for link, location in data_sets.checked_links(self._layout, self._data).items():
+            if not any(location.iterdir()):
                 link.unlink()
                 location.rmdir()

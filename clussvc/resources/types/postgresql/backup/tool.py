@@ -8,9 +8,9 @@ import json
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.postgresql.backup import pgbackrest
@@ -110,5 +110,5 @@ class BackupTool:
             session.query(f"set synchronous_commit = local; alter role {ROLE} set {RECORD} = {literal(record)}")
 
     @property
-    def _lock(self) -> Path:
+    def _lock(self) -> GuardedPath:
         return self._layout.directory / LOCK

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.finished_command import FinishedCommand
@@ -79,7 +80,7 @@ def check_settings(settings: Sequence[str], layout: ReplicaLayout, programs: Pat
     done = trial.run(argv, user=layout.user, environment={"LC_ALL": "C"})
     if done.status:
         problems.append(f"PostgreSQL rejects the settings: {reasons_in(done.output).replace(str(path), 'Settings')}")
-    merged = read_settings(path)
+    merged = read_settings(path, user=layout.user)
     unsafe = unsafe_settings([(name, merged.get(name, ""), "") for name in given], is_replicated=True)
     if unsafe and (trial.changed or not trial.online):  # A running replica reports them itself.
         trial.warn(*unsafe.values())
@@ -107,7 +108,7 @@ def reasons_in(output: str) -> str:
     return "; ".join(reasons or [data_directory.failure_reason(output)])
 
 
-def harmful_settings(settings: Mapping[str, str], data: Path, programs: Path) -> Iterator[str]:
+def harmful_settings(settings: Mapping[str, str], data: GuardedPath, programs: Path) -> Iterator[str]:
     """Yield the values that ``postgres -C`` accepts although they stop a server from starting or replicating."""
     if settings.get("wal_level", "").lower() == "minimal":
         yield "wal_level is minimal, which rules out replicas. Use replica or logical"
@@ -121,7 +122,7 @@ def harmful_settings(settings: Mapping[str, str], data: Path, programs: Path) ->
     yield from _missing_libraries(settings, data, programs)
 
 
-def _missing_libraries(settings: Mapping[str, str], data: Path, programs: Path) -> Iterator[str]:
+def _missing_libraries(settings: Mapping[str, str], data: GuardedPath, programs: Path) -> Iterator[str]:
     candidates = (programs.resolve().parent / each for each in LIBRARY_DIRECTORIES)
     libdir = next((each for each in candidates if (each / "plpgsql.so").exists()), None)
     if libdir is None:
@@ -149,14 +150,17 @@ def check_access(rules: Sequence[str], layout: ReplicaLayout, programs: Path, tr
         done = trial.run(argv, user=layout.user, environment={"LC_ALL": "C"})
         if done.status:
             raise ClusterError(CANNOT_CHECK, f"Access was not checked: {data_directory.failure_reason(done.output)}")
-    errors = (line.split("\t") for line in result.read_text().splitlines())
+    errors = (line.split("\t") for line in GuardedPath(result).read_text().splitlines())
     return [f"rule {number} of Access is invalid: {error}. Write it as in pg_hba.conf" for number, error, _ in errors]
 
 
 def check_running_server(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]:
     """Return the problems of a server on a shared disk, which only the node that runs it can find."""
-    data, changed = trial.path_on_disk(str(values["DataFolder"])), {name.casefold() for name in trial.changed}
-    if data is None or not trial.online or not (data / "postmaster.pid").exists() or changed & NEEDS_RESTART:
+    directory, changed = trial.path_on_disk(str(values["DataFolder"])), {name.casefold() for name in trial.changed}
+    if directory is None or not trial.online or changed & NEEDS_RESTART:
+        return []
+    data = GuardedPath(directory)
+    if not (data / "postmaster.pid").exists():
         return []
     programs = data_directory.find_programs(str(values["ProgramFolder"]), data_directory.version_of(data))
 
@@ -179,7 +183,8 @@ def check_running_server(values: Mapping[str, PropertyValue], trial: Trial) -> l
     if not changed:
         done = run("postgres", "-C", "port", "-D", str(data))
         problems += [f"the next start would fail: {reasons_in(done.output)}"] if done.status else []
-        problems += _missing_libraries(read_settings(data / "postgresql.conf", data / AUTO_CONF), data, programs)
+        configured = read_settings(data / "postgresql.conf", data / AUTO_CONF, user=str(values["User"]))
+        problems += _missing_libraries(configured, data, programs)
         done = query("postgres", INVALID_RULES)
         if done.output and not done.status:
             line, _, error = done.output.rpartition("|")[0].partition("|")

@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import CANNOT_CHECK, Remark
@@ -43,13 +43,13 @@ def remark_on_shared_disk(values: Mapping[str, PropertyValue], trial: Trial) -> 
     """Report a new DataFolder without a database."""
     data = trial.path_on_disk(str(values["DataFolder"]))
     changed = trial.online and "datafolder" in map(str.casefold, trial.changed)
-    if changed and data is not None and (problem := _no_database(data, trial)):
+    if changed and data is not None and (problem := _no_database(GuardedPath(data), trial)):
         outcome = "creates an empty database there" if values.get("Initialize") else "fails"
         remedy = "Correct DataFolder, or move the data while the resource is offline"
         trial.remark(Remark.WARNING, f"{problem}. The data are not moved, so the next start {outcome}. {remedy}")
 
 
-def _no_database(data: Path, trial: Trial) -> str:
+def _no_database(data: GuardedPath, trial: Trial) -> str:
     if data_directory.version_of(data):
         return ""
     return f"{data} {'holds no database' if data.exists() else 'does not exist'} on {trial.node}"
@@ -66,7 +66,7 @@ def _remark_on_settings(values: Mapping[str, PropertyValue], layout: ReplicaLayo
 
     path = trial.write("postgresql.conf", conf_text(layout.data / "postgresql.conf", listed(values, "Settings")))
     trial.give_to(layout.user)
-    old, new = read_settings(layout.directory / GOOD), read_settings(path)
+    old, new = read_settings(layout.directory / GOOD, user=layout.user), read_settings(path, user=layout.user)
     rows = run("psql", "-h", str(layout.directory), "-p", str(layout.port), "-d", "postgres", "-XwAtc", NOT_RELOADABLE)
     running = {name: value for name, _, value in (row.partition("|") for row in rows.splitlines())}
     control = run("pg_controldata", str(layout.data))

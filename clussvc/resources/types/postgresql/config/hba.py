@@ -6,10 +6,11 @@ with ``pg_hba_file_rules`` when it is made, on replicas too, and only rules that
 
 from __future__ import annotations
 
+import contextlib
 import re
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.resources.types.postgresql.server.connection import SqlSession
 from clussvc.resources.types.postgresql.server.layout import ACCEPTED_RULES, ReplicaLayout
 
@@ -27,9 +28,9 @@ _TOKEN: Final = re.compile(r'#.*|(?:"[^"\n]*"|[^\s,"#])+')
 _INCLUDE: Final = re.compile(r'^([ \t]*include(?:_if_exists|_dir)?[ \t]+)("[^"\n]*"|[^\s#]+)', re.MULTILINE)
 
 
-def with_absolute_paths(rules: str, directory: Path) -> tuple[str, list[Path]]:
+def with_absolute_paths(rules: str, directory: GuardedPath) -> tuple[str, list[GuardedPath]]:
     """Rewrite rules so that they mean the same outside ``directory``. Return them and the files that they refer to."""
-    files: list[Path] = []
+    files: list[GuardedPath] = []
 
     def absolute(name: str) -> str:
         files.append(directory / name.replace('"', ""))
@@ -39,6 +40,12 @@ def with_absolute_paths(rules: str, directory: Path) -> tuple[str, list[Path]]:
         return f"@{absolute(token[0][1:])}" if token[0].startswith("@") and token[0] != "@" else token[0]
 
     return _INCLUDE.sub(lambda line: line[1] + absolute(line[2]), _TOKEN.sub(reference, rules)), files
+
+
+def _modified_ns(path: GuardedPath) -> int:
+    with contextlib.suppress(OSError):
+        return path.stat().st_mtime_ns
+    return 0
 
 
 class HbaRules:
@@ -55,9 +62,18 @@ class HbaRules:
     def update(self, talk: SqlSession, *, is_primary: bool) -> None:
         """Check changed rules, and make the server use the last ones that were valid."""
         layout = self._layout
-        shared, shared_files = with_absolute_paths((layout.directory / "clients").read_text(), layout.directory)
-        local, files = with_absolute_paths((layout.data / "pg_hba.conf").read_text(errors="replace"), layout.data)
-        state = (shared, local, *(path.exists() and path.stat().st_mtime_ns for path in shared_files + files))
+        try:
+            clients = (layout.directory / "clients").read_text()
+            own = (layout.data / "pg_hba.conf").read_text(errors="replace")
+        except UnsafePathError as error:
+            self._checked = ()
+            self.problem = f"{error}. The last valid rules stay in effect until then"
+            if layout.write_access(is_primary=is_primary):
+                talk.query("select pg_reload_conf()")
+            return
+        shared, shared_files = with_absolute_paths(clients, layout.directory)
+        local, files = with_absolute_paths(own, layout.data)
+        state = (shared, local, *map(_modified_ns, shared_files + files))
         changed = state != self._checked
         if changed and self._accept(talk, shared, local, is_primary=is_primary):
             self._checked = state

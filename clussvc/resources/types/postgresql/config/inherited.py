@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, RESERVED
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, quoted, read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -18,10 +18,10 @@ OF_THE_SOURCE: Final = RESERVED | {
 DEFAULT_FILES: Final = {"pg_hba.conf": "host all all samenet scram-sha-256\n", "pg_ident.conf": ""}
 
 
-def adapt_inherited(layout: ReplicaLayout, data: Path, control: Mapping[str, str]) -> list[str]:
+def adapt_inherited(layout: ReplicaLayout, data: GuardedPath, control: Mapping[str, str]) -> list[str]:
     """Merge the source's settings into one postgresql.conf. Return the files that the backup lacked, as on Debian."""
     lacking = [name for name in ("postgresql.conf", *DEFAULT_FILES) if not (data / name).is_file()]
-    settings = read_settings(data / "postgresql.conf", data / AUTO_CONF)
+    settings = read_settings(data / "postgresql.conf", data / AUTO_CONF, user=layout.user)
     # The source may have set these on its command line.
     recorded = {**AT_LEAST_PRIMARY, "wal_level": "wal_level", "track_commit_timestamp": "track_commit_timestamp"}
     settings |= {name: control[f"{field} setting"] for name, field in recorded.items()}

@@ -6,15 +6,16 @@ next start. The saved files apply only to a database with the same system identi
 
 from __future__ import annotations
 
-import os
-import shutil
-from pathlib import Path
-from typing import Final
+import stat
+from collections.abc import Callable
+from typing import IO, Final
 
-from clussvc.linux.files import remove_path, replace_file, sync_directory
+from clussvc.linux.files import sync_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
 from clussvc.resources.types.postgresql.server.data_directory import system_identifier
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.user_access import copy_file
 
 PATTERNS: Final = ("*.conf", "*.d", "*.crt", "*.key", "*.pem", "*.crl")
 LOG_DIRECTORIES: Final = ("log", "pg_log")
@@ -25,10 +26,10 @@ def save_node_files(layout: ReplicaLayout) -> None:
     saved, partial = _saved(layout), layout.directory / "node-files.partial"
     if saved.exists() or not layout.has_data or not system_identifier(layout.data):
         return
-    shutil.rmtree(partial, ignore_errors=True)
+    partial.remove_tree(ignore_errors=True)
     partial.mkdir(mode=0o700)
     for path in (each for pattern in PATTERNS for each in layout.data.glob(pattern) if each.name != AUTO_CONF):
-        _copy(path, partial / path.name)
+        _copy(path, partial / path.name, layout.user, lambda file: file.open_chosen(layout.user))
     partial.rename(saved)
     sync_directory(layout.directory)
     for path in (layout.data / name for name in LOG_DIRECTORIES):
@@ -43,28 +44,32 @@ def restore_node_files(layout: ReplicaLayout) -> None:
         return
     for path in list(saved.iterdir()):
         target = layout.data / path.name
-        remove_path(target)
+        target.remove_tree()
         if path.name in LOG_DIRECTORIES:
             path.rename(target)
         else:
-            _copy(path, target)
+            _copy(path, target, layout.user, lambda file: file.open("rb"))
     done = layout.directory / "node-files.partial"
-    shutil.rmtree(done, ignore_errors=True)
-    shutil.rmtree(saved.rename(done))
+    done.remove_tree(ignore_errors=True)
+    saved.rename(done).remove_tree()
 
 
-def _saved(layout: ReplicaLayout) -> Path:
+def _saved(layout: ReplicaLayout) -> GuardedPath:
     return layout.directory / f"node-files.{system_identifier(layout.data)}"
 
 
-def _copy(source: Path, target: Path) -> None:
-    found = source.lstat()
-    if source.is_symlink():
-        target.symlink_to(source.readlink())
-    elif source.is_dir():
-        target.mkdir(mode=found.st_mode & 0o777)
-        for each in source.iterdir():
-            _copy(each, target / each.name)
-    else:
-        replace_file(target, source.read_bytes(), mode=found.st_mode & 0o777, durable=True)
-    os.lchown(target, found.st_uid, found.st_gid)
+def _copy(source: GuardedPath, target: GuardedPath, user: str, reader: Callable[[GuardedPath], IO[bytes]]) -> None:
+    """Copy a file, a link or a directory. Only files keep their owner: the server accepts a key that is root's."""
+    entries = [(source, source.lstat())]
+    if stat.S_ISDIR(entries[0][1].st_mode):
+        entries += source.descendants()
+    for path, status in entries:
+        copy = target / path.relative_to(source)
+        if stat.S_ISLNK(status.st_mode):
+            copy.symlink_to(path.readlink(), user=user)
+        elif stat.S_ISDIR(status.st_mode):
+            copy.mkdir(mode=status.st_mode & 0o777)
+            copy.give_to(user)
+        elif stat.S_ISREG(status.st_mode):
+            with reader(path) as file:
+                copy_file(file, copy, copy.with_name(f".{copy.name}.new"))

@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.server import listed
@@ -122,8 +123,8 @@ class ServerSettings:
             **self._recovery(),
             **({} if first else self._pinned),
         }
-        ident = "" if first else read_settings(layout.directory / file).get("ident_file")
-        if ident and not Path(ident).exists():
+        ident = "" if first else self._settings_in(layout.directory / file).get("ident_file")
+        if ident and not GuardedPath(ident).exists():
             settings["ident_file"] = layout.data / "pg_ident.conf"  # The configured file is on another machine.
         if int(data.version_of(layout.data).partition(".")[0]) >= ALTER_SYSTEM_SWITCH_VERSION:
             settings["allow_alter_system"] = "on"
@@ -149,9 +150,9 @@ class ServerSettings:
         """
         own, given = self._layout.data / "postgresql.conf", listed(values_of(self._resource), "Settings")
         text = conf_text(own, given)
-        altered = read_settings(self._layout.data / AUTO_CONF)
+        altered = self._settings_in(self._layout.data / AUTO_CONF)
         self._altered = {name: value for name, value in altered.items() if name not in REWRITTEN}
-        before, self._tried = self._tried, (text, own.stat().st_mtime_ns, read_settings(own), self._altered)
+        before, self._tried = self._tried, (text, own.stat().st_mtime_ns, self._settings_in(own), self._altered)
         if before == self._tried and not (self.problem and self._is_repaired(text)):
             return False
         failed_text, _, reason = self._layout.read(FAILED).partition("\0")
@@ -170,12 +171,15 @@ class ServerSettings:
             (self._layout.directory / FAILED).unlink(missing_ok=True)
             self._store(GOOD, text)
         self.problem, self._harmful = problem, self._harmful_in(text) if problem else []
-        wanted = read_settings(self._layout.directory / TRIAL)
+        wanted = self._settings_in(self._layout.directory / TRIAL)
         names = (each.partition("=")[0].strip().lower() for each in given)
         self.overridden = [
             name for name in names if not problem and self._altered.get(name, wanted.get(name)) != wanted.get(name)
         ]
         return True
+
+    def _settings_in(self, path: GuardedPath) -> dict[str, str]:
+        return read_settings(path, user=self._layout.user)
 
     def _try_text(self, text: str) -> str:
         """Adopt this configuration text and return "", or return why the server cannot use it."""
@@ -197,7 +201,7 @@ class ServerSettings:
         self._layout.write(TRIAL, text)
         return list(
             harmful_settings(
-                read_settings(self._layout.directory / TRIAL) | self._altered, self._layout.data, self._programs
+                self._settings_in(self._layout.directory / TRIAL) | self._altered, self._layout.data, self._programs
             )
         )
 

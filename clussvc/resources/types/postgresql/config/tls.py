@@ -12,13 +12,14 @@ import ssl
 import stat
 import time
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import update_warning
 from clussvc.resources.types.postgresql.server.layout import TLS_REQUIRED
+from clussvc.resources.types.postgresql.server.user_access import copy_in_memory
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 from clussvc.resources.value_rules import check_absolute
 
@@ -105,7 +106,7 @@ class TlsWorker(Worker):
         if not values.get("TlsAuthority"):
             resource.clear_warning("tls")
             return
-        times = [path.exists() and path.stat().st_ctime_ns for path in (Path(str(values[name])) for name in FILES)]
+        times = [_changed_ns(GuardedPath(str(values[name]))) for name in FILES]
         state = (
             times,
             tls_parameters(values),
@@ -126,11 +127,20 @@ class TlsWorker(Worker):
         self._loaded = state
 
 
+def _changed_ns(path: GuardedPath) -> int:
+    with contextlib.suppress(OSError):
+        return path.stat().st_ctime_ns
+    return 0
+
+
 def _file_problem(values: Mapping[str, PropertyValue]) -> str:
     for name in FILES:
-        if not Path(str(values[name])).is_file():
-            return f"{name} is {values[name]}, which does not exist. Install it on every node"
-    key, user = Path(str(values["TlsKey"])), str(values["User"])
+        try:
+            if not GuardedPath(str(values[name])).is_file():
+                return f"{name} is {values[name]}, which does not exist. Install it on every node"
+        except UnsafePathError as error:
+            return f"{name} cannot be used: {error}"
+    key, user = GuardedPath(str(values["TlsKey"])), str(values["User"])
     found = key.stat()
     with contextlib.suppress(KeyError):
         is_private = found.st_uid == pwd.getpwnam(user).pw_uid and not found.st_mode & 0o077
@@ -141,15 +151,20 @@ def _file_problem(values: Mapping[str, PropertyValue]) -> str:
 
 def _handshake(values: Mapping[str, PropertyValue]) -> tuple[str, float]:
     """Connect the node to itself. Return the problem, or "" and the time at which the certificate expires."""
-    certificate, key, authority = (str(values[name]) for name in FILES)
+    certificate = str(values["TlsCertificate"])
     name = str(values.get("TlsServerName") or values.get("LeaderAddress"))
     client, server = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
     try:
-        for context in (client, server):
-            context.load_cert_chain(certificate, key, password="")
-            context.load_verify_locations(authority)
-            context.verify_mode = ssl.CERT_REQUIRED
+        with (
+            copy_in_memory(certificate) as chain,
+            copy_in_memory(str(values["TlsKey"])) as key,
+            copy_in_memory(str(values["TlsAuthority"])) as authority,
+        ):
+            for context in (client, server):
+                context.load_cert_chain(chain, key, password="")
+                context.load_verify_locations(authority)
+                context.verify_mode = ssl.CERT_REQUIRED
         ends = client.wrap_bio(down, up, server_hostname=name), server.wrap_bio(up, down, server_side=True)
         for end in ends * 4:
             with contextlib.suppress(ssl.SSLWantReadError):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import platform
@@ -10,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.config.checks import PRELOADS
@@ -24,7 +26,7 @@ from clussvc.resources.types.postgresql.server.origin import discard_code, settl
 
 VERSION_MIN: Final = 13
 """The first version with all settings that a replica is started with."""
-DEFAULT_ROOT: Final = Path("/var/lib/postgresql")
+DEFAULT_ROOT: Final = GuardedPath("/var/lib/postgresql")
 _NODE_SETTINGS: Final = (
     *(*PRELOADS, *TLS_FILES, "ssl", "dynamic_library_path", "logging_collector", "log_directory"),
     *("lc_messages", "lc_monetary", "lc_numeric", "lc_time", "timezone", "log_timezone"),
@@ -35,27 +37,31 @@ _NODE_SETTINGS: Final = (
 @job(exclusive=False)
 def inspect(context: Job, data: str) -> str:
     """Return the major version of the database in a directory, or an empty string."""
-    return data_directory.version_of(Path(data))
+    return data_directory.version_of(GuardedPath(data))
 
 
 @job(exclusive=False)
 def check_source(context: Job, group: str, data: str, config: str, given: Mapping[str, Any]) -> dict[str, Any]:
     """Examine the existing database. Return findings, the replica's properties, and what each node must provide."""
-    source = Path(data).resolve()
-    main, version = Path(config) if config else find_config(source), data_directory.version_of(source)
+    source = _resolve_source(GuardedPath(data))
+    version = data_directory.version_of(source)
     if not version.isdecimal() or int(version) < VERSION_MIN:
         raise ClusterError("not-supported", f"{source} is from PostgreSQL {version[:10]}, which is too old. Upgrade it")
+    user = _owner(source)
+    main = GuardedPath(config) if config else find_config(source, user)
     if not main.is_file():
         raise ClusterError("bad-argument", f"{main} does not exist. Name the postgresql.conf of the data with --config")
     mount, links = prerequisites.mount_of(source), data_sets.links_in(source)
-    root = DEFAULT_ROOT if mount in (prerequisites.mount_of(DEFAULT_ROOT), Path("/")) else mount
-    values = {"Folder": str(root / group), "User": _owner(source), "WalFolder": str(links.get(source / "pg_wal", ""))}
-    imported = _import(replace(context, values={**context.values, **values}), source, main)
+    root = DEFAULT_ROOT if mount in (prerequisites.mount_of(DEFAULT_ROOT), GuardedPath("/")) else mount
+    values = {"Folder": str(root / group), "User": user, "WalFolder": str(links.get(source / "pg_wal", ""))}
+    imported = ImportedConfig(source, main, user)
     port = imported.settings.get("port", "")
     chosen = {**values, "Port": int(port) if port.isdecimal() else 5432, **given}
     context = replace(context, values={**context.values, **chosen})
+    # All nodes will create these very locations for the user.
+    link_problems = prerequisites.link_problems(source, user, links)
     found: dict[str, Any] = {
-        "problems": [*imported.problems, *prerequisites.link_problems(source), *_location_problems(context, source)],
+        "problems": [*imported.problems, *link_problems, *_location_problems(context, source)],
         "risks": [],
         "notes": list(_notes(source, imported.settings)),
         "data": str(source),
@@ -69,7 +75,7 @@ def check_source(context: Job, group: str, data: str, config: str, given: Mappin
         "locations": sorted(map(str, links.values())),
         "libc": " ".join(platform.libc_ver()),
     }
-    found["mounts"] = {name: str(prerequisites.mount_of(Path(name))) for name in found["sizes"]}
+    found["mounts"] = {name: str(prerequisites.mount_of(GuardedPath(name))) for name in found["sizes"]}
     try:
         programs = prerequisites.require_programs(context, str(context.values["ProgramFolder"]), version)
     except ClusterError:
@@ -79,7 +85,7 @@ def check_source(context: Job, group: str, data: str, config: str, given: Mappin
     return found
 
 
-def _examine_data(context: Job, programs: Path, source: Path, found: dict[str, Any]) -> None:
+def _examine_data(context: Job, programs: Path, source: GuardedPath, found: dict[str, Any]) -> None:
     problems, risks, user = found["problems"], found["risks"], context.layout.user
     problems += (state := _state_problems(context, programs, source))
     context.progress("Reading the system catalogs")
@@ -107,7 +113,7 @@ def _examine_data(context: Job, programs: Path, source: Path, found: dict[str, A
         risks.append(f"{source} is a standby, and may lack commits. Adopt the data of its primary")
 
 
-def _state_problems(context: Job, programs: Path, source: Path) -> list[str]:
+def _state_problems(context: Job, programs: Path, source: GuardedPath) -> list[str]:
     if pids := data_directory.processes_in(source):
         return [f"a server is running on {source} (process {pids[0]}). Stop it, and disable whatever starts it"]
     clean = control_of(context, programs, source)["Database cluster state"].startswith("shut down")
@@ -116,7 +122,7 @@ def _state_problems(context: Job, programs: Path, source: Path) -> list[str]:
     return []
 
 
-def _location_problems(context: Job, source: Path) -> Iterator[str]:
+def _location_problems(context: Job, source: GuardedPath) -> Iterator[str]:
     directory, mount = context.layout.directory, prerequisites.mount_of(source)
     if prerequisites.mount_of(directory) != mount:
         yield f"{directory} is on another file system than {source}. Give --folder with a new directory under {mount}"
@@ -128,7 +134,7 @@ def _location_problems(context: Job, source: Path) -> Iterator[str]:
         yield f"{source} is in the directory of a replica of the cluster. If its group was deleted, move it out"
 
 
-def _notes(source: Path, settings: Mapping[str, str]) -> Iterator[str]:
+def _notes(source: GuardedPath, settings: Mapping[str, str]) -> Iterator[str]:
     if slots := sorted(each.name for each in source.glob("pg_replslot/*")):
         yield f"the replication slots {', '.join(slots)} exist only on this node. Drop those of former standbys"
     if settings.get("archive_command"):
@@ -147,13 +153,13 @@ def check_node(context: Job, source: Mapping[str, Any], is_source: bool) -> dict
     problems = driver_problems()
     for each in missing(ports=[] if is_source and source["running"] else [layout.port]):
         problems.append(f"{each}. Stop that program, or give --port")
-    for path in (layout.directory, *(() if is_source else map(Path, source["locations"]))):
+    for path in (layout.directory, *(() if is_source else map(GuardedPath, source["locations"]))):
         if path.is_file() or any(each.name != "lost+found" for each in path.glob("*")):
             problems.append(f"{path} is not empty. Move its contents away")
     if not is_source:
         problems += prerequisites.space_problems(source["sizes"])
     for name, mount in source["mounts"].items():
-        if mount != "/" and prerequisites.mount_of(Path(name)) == Path("/"):
+        if mount != "/" and prerequisites.mount_of(GuardedPath(name)) == GuardedPath("/"):
             notes.append(f"{name} will be on the root file system, because nothing is mounted at {mount}")
     libc = " ".join(platform.libc_ver())
     if libc != source["libc"] and set(source["catalog"].get("locales", ())) - {"C", "POSIX"}:
@@ -184,22 +190,22 @@ def _file_problems(context: Job, settings: Mapping[str, str]) -> Iterator[str]:
 @job(exclusive=True)
 def prepare(context: Job, locations: list[str]) -> None:
     """Create the replica's directory, and those of the tablespaces and the WAL."""
-    for path in (context.layout.directory, *map(Path, locations)):
+    for path in (context.layout.directory, *map(GuardedPath, locations)):
         data_sets.make_directory(context.layout, path)
 
 
 @job(exclusive=True)
 def move_in(context: Job, data: str, config: str) -> str:
     """Move the data into the replica's directory. Return the value of Discard that their unlogged tables need."""
-    layout, source = context.layout, Path(data)
+    layout, source = context.layout, GuardedPath(data)
     if not relocation.has_begun(layout):
         programs = data_directory.find_programs(str(context.values["ProgramFolder"]), data_directory.version_of(source))
-        imported = _import(context, source, Path(config))
+        imported = ImportedConfig(source, GuardedPath(config), layout.user)
         if problems := [*imported.problems, *_state_problems(context, programs, source)]:
             raise ClusterError("data-unusable", problems[0])
-        relocation.begin(layout, source, Path(config), imported)
+        relocation.begin(layout, source, GuardedPath(config), imported)
     try:
-        relocation.move_in(layout, source, Path(config))
+        relocation.move_in(layout, source, GuardedPath(config))
     except OSError as error:
         remedy = "Fix that"
         if error.errno == errno.EXDEV:
@@ -213,7 +219,7 @@ def move_in(context: Job, data: str, config: str) -> str:
 @job(exclusive=False)
 def check_rollback(context: Job, data: str, config: str, version: str) -> None:
     """Raise ClusterError if the data cannot return to their former directory."""
-    layout, source = context.layout, Path(data)
+    layout, source = context.layout, GuardedPath(data)
     present = data_directory.version_of(layout.data)
     if not present:
         return
@@ -223,7 +229,7 @@ def check_rollback(context: Job, data: str, config: str, version: str) -> None:
         raise ClusterError("no-data", f"{layout.directory / relocation.JOURNAL} is missing. Move the data by hand")
     if any(each != layout.directory and each.name != "lost+found" for each in source.glob("*")):
         raise ClusterError("data-exists", f"{source} is not empty. Move its contents away")
-    for path in (source.parent, Path(config)):
+    for path in (source.parent, GuardedPath(config)):
         if not path.exists() and not path.is_relative_to(source):
             raise ClusterError("no-data", f"{path} no longer exists. Restore it")
 
@@ -231,16 +237,21 @@ def check_rollback(context: Job, data: str, config: str, version: str) -> None:
 @job(exclusive=True)
 def move_out(context: Job, data: str, config: str) -> None:
     """Move the data back to their former directory."""
-    relocation.move_out(context.layout, Path(data), Path(config))
+    relocation.move_out(context.layout, GuardedPath(data), GuardedPath(config))
 
 
-def _import(context: Job, source: Path, config: Path) -> ImportedConfig:
-    return ImportedConfig(source, config, lambda path: not context.run(["test", "-r", path]).status)
+def _resolve_source(given: GuardedPath) -> GuardedPath:
+    """Return the data directory without links. Whoever made them must be able to read the data that they lead to."""
+    source = given.resolve()
+    with contextlib.suppress(FileNotFoundError), (given / "PG_VERSION").open("rb") as version:
+        if os.path.samestat(os.fstat(version.fileno()), (source / "PG_VERSION").lstat()):
+            return source
+    raise ClusterError("no-data", f"{given} holds no database. Name the directory that has PG_VERSION")
 
 
-def _owner(source: Path) -> str:
+def _owner(source: GuardedPath) -> str:
     try:
-        if os.stat(source).st_uid:
+        if source.stat().st_uid:
             return source.owner()
     except KeyError:
         pass

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict
-from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Finished
@@ -82,7 +81,7 @@ def create_stanza(context: Job, changes: dict[str, Any]) -> None:
         if directory := _directory(repository.options):
             with contextlib.suppress(OSError):  # pgBackRest reports it if the directory is unusable.
                 directory.mkdir(mode=0o750)
-                shutil.chown(directory, context.layout.user)
+                directory.give_to(context.layout.user)
         if not repository.catalog(missing_ok=True).archives:
             repository.call("stanza-create")
 
@@ -200,8 +199,8 @@ def inspect(context: Job, changes: dict[str, Any]) -> dict[str, Any]:
     return {**result, "last_backup_s": last.any_s, "last_full_backup_s": last.full_s, "due_s": due}
 
 
-def _directory(options: Mapping[str, str]) -> Path | None:
-    return Path(options["repo1-path"]) if options.get("repo1-type", "posix") in ("posix", "cifs") else None
+def _directory(options: Mapping[str, str]) -> GuardedPath | None:
+    return GuardedPath(options["repo1-path"]) if options.get("repo1-type", "posix") in ("posix", "cifs") else None
 
 
 def _wait(condition: Callable[[], bool], problem: str, limit_s: float = SETTINGS_TIMEOUT_S) -> None:

@@ -7,9 +7,9 @@ exists from before the database is stopped until it runs again, and lets a repea
 from __future__ import annotations
 
 import time
-from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import kept_data
 from clussvc.resources.types.postgresql.backup.archive_spool import SEGMENT, ArchiveSpool
@@ -65,7 +65,7 @@ def _phase(layout: ReplicaLayout, journal: dict[str, Any]) -> str:
 @job(exclusive=False)
 def check_directory(context: Job, directory: str) -> None:
     """Check that a new group can use this directory."""
-    path, own = Path(directory).resolve(), context.layout
+    path, own = GuardedPath(directory).resolve(), context.layout
     used = any(each.name != "lost+found" for each in path.glob("*"))
     if used or path == own.directory.resolve() or path.is_relative_to(own.data.resolve()):
         raise ClusterError("data-exists", f"{directory} is in use or not empty. Choose another --folder")
@@ -173,7 +173,7 @@ def discard(context: Job, label: str) -> None:
     if label in kept_data.kept_labels(layout):
         data = data_sets.directory_of(layout, label)
         if label == STAGED:
-            stop_leftover_server(data)
+            stop_leftover_server(data, layout.user)
         data_directory.refuse_second_server(data)
         context.progress(f"deleting {data}")
         kept_data.discard(layout, label)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.resources.sdk.finished_command import FinishedCommand
@@ -80,11 +80,10 @@ def _repository_problem(context: Job, values: Mapping[str, Any]) -> str:
 
 
 def _shared_tablespace(system: str) -> str:
-    for data in data_directory.running_here():
-        if str(data_directory.system_identifier(data)) == system:
-            for link in filter(Path.is_symlink, data.glob("pg_tblspc/*")):
-                problem = f"the source runs on this machine, and both would use the tablespace {link.readlink()}"
-                return f"{problem}. Use other machines, or 'cluster postgresql adopt'"
+    for data in data_directory.running_with(int(system)) if system.isdecimal() else ():
+        for link in filter(GuardedPath.is_symlink, data.glob("pg_tblspc/*")):
+            problem = f"the source runs on this machine, and both would use the tablespace {link.readlink()}"
+            return f"{problem}. Use other machines, or 'cluster postgresql adopt'"
     return ""
 
 
@@ -140,7 +139,7 @@ def _age_s(context: Job, end: WalPosition, segment_bytes: int) -> int:
 
 def _ends_with_shutdown(context: Job, end: WalPosition, segment_bytes: int) -> bool:
     """Return whether the last record is a shutdown checkpoint, which proves that nothing was written after it."""
-    wal: Path = context.layout.data / "pg_wal"
+    wal: GuardedPath = context.layout.data / "pg_wal"
     # With archiving, that record begins a new segment.
     for start in (end.offset - min(LAST_RECORD_BYTES, end.offset % segment_bytes), end.offset - LAST_RECORD_BYTES):
         first, last = lsn_of(start), lsn_of(end.offset)

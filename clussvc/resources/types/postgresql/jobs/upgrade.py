@@ -6,11 +6,13 @@ import contextlib
 import hashlib
 import os
 import re
+import stat
 import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.types.postgresql.backup import pgbackrest
@@ -120,7 +122,7 @@ def _is_safe_in_shell(layout: ReplicaLayout) -> bool:
 
 
 def _file_problems(layout: ReplicaLayout, version: str) -> Iterator[str]:
-    yield from prerequisites.link_problems(layout.data)
+    yield from prerequisites.link_problems(layout.data, layout.user, data_sets.links_in(layout.data))
     yield from prerequisites.space_problems(prerequisites.sizes_of(layout.data, layout.directory))
     if obstacle := data_sets.obstacle(layout):
         yield obstacle
@@ -279,22 +281,23 @@ def _close(layout: ReplicaLayout, label: str) -> None:
     data_sets.make_directory(layout, (layout.data / FINGERPRINT).parent)
     if any(layout.directory.glob(f"{SPOOL}/*")):
         (layout.directory / SPOOL).rename((layout.data / FINGERPRINT).with_name(f"{SPOOL}.{label}.{os.getpid()}"))
-    layout.write(f"data/{FINGERPRINT}", _fingerprint(layout.data), durable=True)
+    layout.write(f"data/{FINGERPRINT}", _fingerprint(layout, layout.data), durable=True)
 
 
 def _is_intact(layout: ReplicaLayout, label: str) -> bool:
     kept = data_sets.directory_of(layout, label)
-    return (kept / FINGERPRINT).exists() and (kept / FINGERPRINT).read_text() == _fingerprint(kept)
+    return (kept / FINGERPRINT).exists() and (kept / FINGERPRINT).read_text() == _fingerprint(layout, kept)
 
 
-def _fingerprint(data: Path) -> str:
+def _fingerprint(layout: ReplicaLayout, data: GuardedPath) -> str:
     """Return a digest of the tablespaces and the WAL directory, which reveals a missing disk or a manual pg_rewind."""
     digest = hashlib.sha256()
-    for link, target in sorted(data_sets.links_in(data).items()):
+    for link, target in sorted(data_sets.checked_links(layout, data).items()):
         for entry in sorted(data_sets.contents(target, version_of(data), is_wal=link.name == "pg_wal")):
-            for path in sorted(filter(Path.is_file, (entry, *entry.rglob("*")))):
-                status = path.stat()
-                digest.update(os.fsencode(f"{path.relative_to(target)} {status.st_size} {status.st_mtime_ns}\n"))
+            for path, own in sorted([(entry, entry.lstat()), *entry.descendants()]):
+                status = path.stat() if stat.S_ISLNK(own.st_mode) and path.exists() else own
+                if stat.S_ISREG(status.st_mode):
+                    digest.update(os.fsencode(f"{path.relative_to(target)} {status.st_size} {status.st_mtime_ns}\n"))
     return digest.hexdigest()
 
 

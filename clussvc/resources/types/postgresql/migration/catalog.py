@@ -7,18 +7,19 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.sessions import OVERRIDES, no_timeouts, session_options
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration.tools import output_of, scratch_directory
 from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, version_of
+from clussvc.resources.types.postgresql.server.user_access import free_bytes
 
 FIRST_USER_OID: Final = 16384
 LARGE_OBJECT_FILES: Final = (2613, 2683)
@@ -62,7 +63,7 @@ def of_running(context: Job, programs: Path, socket: str, port: int) -> dict[str
     return _collect(query)
 
 
-def of_stopped(context: Job, programs: Path, data: Path) -> dict[str, Any]:
+def of_stopped(context: Job, programs: Path, data: GuardedPath) -> dict[str, Any]:
     """Query a database that was shut down cleanly, without changing it."""
     with scratch_directory(context) as scratch:
         copy, script, result = scratch / "data", scratch / "query", scratch / "result"
@@ -99,8 +100,8 @@ def _collect(query: Callable[[str, str], str]) -> dict[str, Any]:
     return facts
 
 
-def _copy_catalogs(context: Job, data: Path, copy: Path) -> None:
-    def is_needed(path: Path) -> bool:
+def _copy_catalogs(context: Job, data: GuardedPath, copy: GuardedPath) -> None:
+    def is_needed(path: GuardedPath) -> bool:
         if path.relative_to(data).parts[0] not in ("base", "pg_tblspc"):
             return True
         if number := re.match(r"\d+", path.name):
@@ -110,13 +111,13 @@ def _copy_catalogs(context: Job, data: Path, copy: Path) -> None:
     roots = [*(data / name for name in _COPIED), *data.glob(f"pg_tblspc/*/PG_{version_of(data)}_*")]
     files = [path for root in roots for path in root.rglob("*") if is_needed(path) and path.is_file()]
     output_of(context, "mkdir", "-p", "-m", "700", copy, *(copy / name for name in _EMPTY))
-    if sum(path.stat().st_size for path in files) > shutil.disk_usage(copy).free // 2:
+    if sum(path.stat().st_size for path in files) > free_bytes(copy) // 2:
         raise ClusterError("disk-full", f"{copy.parents[1]} has no room for a copy of them")
     _copy(context, data, copy, [data / "PG_VERSION", *files])
     replace_file(copy / "postgresql.conf", b"shared_buffers = 8MB\njit = off\n")
 
 
-def _copy(context: Job, data: Path, copy: Path, files: list[Path]) -> None:
+def _copy(context: Job, data: GuardedPath, copy: GuardedPath, files: list[GuardedPath]) -> None:
     names = [path.relative_to(data) for path in files]
     for start in range(0, len(names), 1000):
         done = context.run(["cp", "--parents", "-t", copy, *names[start : start + 1000]], directory=data)

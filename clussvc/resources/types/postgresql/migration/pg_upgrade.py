@@ -6,15 +6,16 @@ subdirectory for the new version. The file ``upgrading`` names that version whil
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
-import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 from clussvc import masking
 from clussvc.linux.files import replace_file, sync_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.sessions import session_options
 from clussvc.resources.types.postgresql.config.settings import FILE
@@ -43,7 +44,7 @@ _SERVER_FILES: Final = re.compile(
 
 def settings_of(layout: ReplicaLayout) -> dict[str, str]:
     """Return the replica's settings from all sources, except those about its location and role."""
-    found = read_settings(layout.directory / FILE, layout.data / AUTO_CONF)
+    found = read_settings(layout.directory / FILE, layout.data / AUTO_CONF, user=layout.user)
     return {name: value for name, value in found.items() if name not in DISABLED or name == "stats_temp_directory"}
 
 
@@ -52,9 +53,9 @@ def parallel_jobs() -> str:
     return f"--jobs={min(len(os.sched_getaffinity(0)), JOBS_MAX)}"
 
 
-def tablespace_directories(layout: ReplicaLayout, version: str) -> Iterator[Path]:
+def tablespace_directories(layout: ReplicaLayout, version: str) -> Iterator[GuardedPath]:
     """Yield the subdirectories for a major version in the locations of the present tablespaces."""
-    for link, target in data_sets.links_in(layout.data).items():
+    for link, target in data_sets.checked_links(layout, layout.data).items():
         if link.name != "pg_wal":
             yield from data_sets.contents(target, version, is_wal=False)
 
@@ -71,10 +72,10 @@ def remove_staged(layout: ReplicaLayout) -> None:
         data_directory.refuse_second_server(staged)
     if (version := str(int(marker.read_text()))) != data_directory.version_of(layout.data):
         for path in tablespace_directories(layout, version):
-            shutil.rmtree(path)
+            path.remove_tree()
     data_sets.remove(layout, STAGED)
-    if (wal := _staged_wal(layout)) and wal.exists():
-        shutil.rmtree(wal)
+    if wal := _wal_location(layout):
+        data_sets.remove_location(layout, data_sets.beside(wal, STAGED))
     marker.unlink()
     sync_directory(layout.directory)
 
@@ -100,9 +101,8 @@ def _last_checkpoint(context: Job) -> str:
     return f"{control['Database cluster state']} at {control['Latest checkpoint location']}"
 
 
-def _staged_wal(layout: ReplicaLayout) -> Path | None:
-    wal = data_sets.links_in(layout.data).get(layout.data / "pg_wal")
-    return wal and data_sets.beside(wal, STAGED)
+def _wal_location(layout: ReplicaLayout) -> GuardedPath | None:
+    return data_sets.links_in(layout.data).get(layout.data / "pg_wal")
 
 
 class Conversion:
@@ -130,13 +130,13 @@ class Conversion:
             return
         remove_staged(layout)
         new, work = data_sets.directory_of(layout, STAGED), layout.directory / LOGS
-        for path in filter(Path.exists, (new, *tablespace_directories(layout, self._version))):
+        for path in filter(GuardedPath.exists, (new, *tablespace_directories(layout, self._version))):
             raise ClusterError("data-exists", f"{path} exists already. Move it away")
         layout.write(UPGRADING, self._version, durable=True)
-        shutil.rmtree(work, ignore_errors=True)
+        work.remove_tree(ignore_errors=True)
         data_sets.make_directory(layout, work)
         self._leave_recovery()
-        self._initdb(new, _staged_wal(layout))
+        self._initdb(new, _wal_location(layout))
         try:
             self._run(work, new, settings_of(layout), parallel_jobs(), "--retain")
         except ClusterError as error:
@@ -161,13 +161,13 @@ class Conversion:
         data_directory.await_shared_memory_release(layout.data)
         data_directory.remove_stale_locks(layout.data)
         for slot in layout.data.glob(f"pg_replslot/{SLOT_PREFIX}*"):
-            shutil.rmtree(slot)
+            slot.remove_tree()
         options = (f"--{name}={value}" for name, value in self._old_options().items())
         output_of(
             self._context, self._context.programs / "postgres", "--single", "-D", layout.data, *options, "postgres"
         )
 
-    def _initdb(self, new: Path, wal: Path | None) -> None:
+    def _initdb(self, new: GuardedPath, wal: GuardedPath | None) -> None:
         context = self._context
         context.progress(f"Creating an empty PostgreSQL {self._version} database")
         control = control_of(context, context.programs, self._layout.data)
@@ -185,10 +185,10 @@ class Conversion:
         elif int(self._version) >= CHECKSUMS_BY_DEFAULT_VERSION:
             options.append("--no-data-checksums")
         if wal:
-            options.append(f"--waldir={data_sets.make_directory(self._layout, wal)}")
+            options.append(f"--waldir={data_sets.make_location(self._layout, wal, STAGED)}")
         output_of(context, self._programs / "initdb", "-D", new, *options)
 
-    def _options(self, data: Path, config: Path) -> dict[str, object]:
+    def _options(self, data: GuardedPath, config: GuardedPath) -> dict[str, object]:
         return {
             "data_directory": data,
             "config_file": config,
@@ -212,7 +212,7 @@ class Conversion:
             **{name: "" for name in ("archive_command", "archive_library") if name in settings},
         }
 
-    def _run(self, work: Path, new: Path, settings: Mapping[str, str], *more: str) -> None:
+    def _run(self, work: GuardedPath, new: GuardedPath, settings: Mapping[str, str], *more: str) -> None:
         context, layout = self._context, self._layout
         replace_file(work / "new.conf", settings_text(settings).encode())
         argv: list[str | Path] = [self._programs / "pg_upgrade", *more, "--socketdir", work]
@@ -234,12 +234,14 @@ class Conversion:
             raise ClusterError("upgrade-failed", f"pg_upgrade failed: {_report(done.output, work, new)}")
 
 
-def _report(output: str, work: Path, new: Path) -> str:
+def _report(output: str, work: GuardedPath, new: GuardedPath) -> str:
     """Return the failed step of pg_upgrade, with the lists and errors in the files to which it refers."""
     text = re.split(r" ok\n|-{5,}\n", output)[-1].replace("Failure, exiting", "")
-    for path in (*work.glob("*.*"), *new.glob("pg_upgrade_output.d/**/*.*")):
+    for path in (*work.glob("*.*"), *(new / "pg_upgrade_output.d").rglob("*.*")):
         if path.suffix in (".txt", ".log") and path.name in text and not path.is_symlink():
-            lines = path.read_text(errors="replace").splitlines()
+            lines = []
+            with contextlib.suppress(OSError):  # The log of a large schema may exceed what is loaded.
+                lines = path.read_text(errors="replace").splitlines()
             details = [line for line in lines if path.suffix == ".txt" or re.search("(ERROR|FATAL): ", line)]
             text = f"{text.replace(str(path), path.name)} ({'; '.join(details[:10])})"
     return masking.head(" ".join(text.split()), REPORT_LENGTH_MAX).rstrip(".") or "it was killed"

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import contextlib
 import locale
-import os
 import re
-import shutil
+import stat
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import detect
 from clussvc.linux.storage.mounts import mounts
 from clussvc.model.errors import ClusterError
@@ -21,6 +20,7 @@ from clussvc.resources.types.postgresql.migration.tools import installed_version
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import find_programs, version_of
 from clussvc.resources.types.postgresql.server.installation import server_package
+from clussvc.resources.types.postgresql.server.user_access import free_bytes
 
 PROGRAMS: Final = ("psql", "pg_basebackup", "pg_rewind", "pg_controldata", "pg_resetwal")
 SPARE_BYTES: Final = 64 << 20
@@ -48,7 +48,7 @@ def catalog_problems(context: Job, programs: Path, version: str, catalog: Mappin
     root = programs.resolve().parent
     shares, libraries = ([root / each for each in names] for names in (_SHARE_DIRECTORIES, LIBRARY_DIRECTORIES))
     if (programs / "pg_config").exists():
-        shares.append(Path(context.run([programs / "pg_config", "--sharedir"]).output))
+        shares.append(GuardedPath(context.run([programs / "pg_config", "--sharedir"]).output))
     absent = f"is not installed for PostgreSQL {version}. Install it, or drop"
     for name, database in catalog.get("extensions", {}).items():
         if not any((each / "extension" / f"{name}.control").exists() for each in shares):
@@ -61,6 +61,8 @@ def catalog_problems(context: Job, programs: Path, version: str, catalog: Mappin
     for name, database in catalog.get("locales", {}).items():
         before = locale.setlocale(locale.LC_COLLATE)
         try:
+            if "/" in name:
+                raise locale.Error  # The C library would load any file that the database names.
             locale.setlocale(locale.LC_COLLATE, name)
         except locale.Error:
             yield f"the locale {name} of the database {database} is not installed. Generate or install it"
@@ -68,7 +70,7 @@ def catalog_problems(context: Job, programs: Path, version: str, catalog: Mappin
             locale.setlocale(locale.LC_COLLATE, before)
 
 
-def settings_problems(context: Job, programs: Path, settings: Mapping[str, str], data: Path) -> list[str]:
+def settings_problems(context: Job, programs: Path, settings: Mapping[str, str], data: GuardedPath) -> list[str]:
     """Return a problem for each setting that these programs reject, or that rules out replication."""
     with scratch_directory(context) as scratch:
 
@@ -86,7 +88,7 @@ def settings_problems(context: Job, programs: Path, settings: Mapping[str, str],
     return [*problems, *harmful_settings(settings, data, programs)]
 
 
-def sizes_of(data: Path, directory: Path) -> dict[str, int]:
+def sizes_of(data: GuardedPath, directory: GuardedPath) -> dict[str, int]:
     """Return the bytes that a copy of a database without its WAL needs in ``directory`` and in each other location."""
     sizes = {str(directory): sum(_size(data / name) for name in ("base", "global", "pg_xact", "pg_multixact"))}
     for link, target in data_sets.links_in(data).items():
@@ -99,18 +101,20 @@ def space_problems(sizes: Mapping[str, int]) -> Iterator[str]:
     """Yield a problem for each file system that is too small for all that it is to hold."""
     disks: dict[int, list[str]] = {}
     for name in sizes:
-        disks.setdefault(_existing(Path(name)).stat().st_dev, []).append(name)
+        disks.setdefault(_existing(GuardedPath(name)).stat().st_dev, []).append(name)
     for names in disks.values():
         needed = sum(sizes[name] for name in names) * 11 // 10 + SPARE_BYTES
-        if (free := shutil.disk_usage(_existing(Path(names[0]))).free) < needed:
+        if (free := free_bytes(_existing(GuardedPath(names[0])))) < needed:
             yield f"the disk of {', '.join(names)} has {free >> 20} MB free, but needs {needed >> 20} MB. Make room"
 
 
-def link_problems(data: Path) -> Iterator[str]:
-    """Yield what keeps the data directory from being renamed."""
-    for link, target in data_sets.links_in(data).items():
+def link_problems(data: GuardedPath, user: str, links: Mapping[GuardedPath, GuardedPath]) -> Iterator[str]:
+    """Yield what keeps the data directory with these ``links`` to tablespaces and WAL from being renamed."""
+    for link, target in links.items():
         if not target.is_dir():
             yield f"{link} points to {target}, which does not exist. Mount its disk"
+        elif problem := data_sets.location_problem(user, target):
+            yield problem
         elif target.resolve().is_relative_to(data.resolve()):
             yield f"{link} points to {target}, inside the data directory. Move it elsewhere, and correct the link"
     for point in _mount_points():
@@ -118,23 +122,18 @@ def link_problems(data: Path) -> Iterator[str]:
             yield f"{point} is a mount point inside the data directory. Mount it elsewhere, and use a symbolic link"
 
 
-def mount_of(path: Path) -> Path:
+def mount_of(path: GuardedPath) -> GuardedPath:
     """Return the mount point that holds a path. Files cannot be renamed across mounts, even of one file system."""
-    return max(filter(path.resolve().is_relative_to, _mount_points()), default=Path("/"))
+    return max(filter(path.resolve().is_relative_to, _mount_points()), default=GuardedPath("/"))
 
 
-def _mount_points() -> list[Path]:
-    return [Path(mount.point) for mount in mounts()]
+def _mount_points() -> list[GuardedPath]:
+    return [GuardedPath(mount.point) for mount in mounts()]
 
 
-def _existing(path: Path) -> Path:
+def _existing(path: GuardedPath) -> GuardedPath:
     return next(each for each in (path, *path.parents) if each.exists())
 
 
-def _size(root: Path) -> int:
-    total = 0
-    for directory, _, names in os.walk(root):
-        for name in names:
-            with contextlib.suppress(FileNotFoundError):  # The server may be running.
-                total += os.lstat(os.path.join(directory, name)).st_size
-    return total
+def _size(root: GuardedPath) -> int:
+    return sum(status.st_size for _, status in root.descendants() if not stat.S_ISDIR(status.st_mode))

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import replace_file, sync_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.migration.config_import import ImportedConfig, read_file
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
@@ -30,7 +29,7 @@ def has_begun(layout: ReplicaLayout) -> bool:
     return moved and (layout.directory / JOURNAL).exists()
 
 
-def begin(layout: ReplicaLayout, source: Path, config: Path, imported: ImportedConfig) -> None:
+def begin(layout: ReplicaLayout, source: GuardedPath, config: GuardedPath, imported: ImportedConfig) -> None:
     """Write the journal."""
     if not data_directory.is_empty(layout.data):
         raise ClusterError("data-exists", f"{layout.data} is not empty. Move it away")
@@ -39,14 +38,16 @@ def begin(layout: ReplicaLayout, source: Path, config: Path, imported: ImportedC
     journal = {
         "files": imported.files,
         "directories": imported.directories,
-        "originals": {name: read_file(source / name) if (source / name).exists() else None for name in names},
+        "originals": {
+            name: read_file(source / name, layout.user) if (source / name).exists() else None for name in names
+        },
         "links": {str(link.relative_to(source)): str(to) for link, to in data_sets.links_in(source).items()},
-        "start": read_file(start) if start.exists() and config.parent != source else None,
+        "start": read_file(start, layout.user) if start.exists() and config.parent != source else None,
     }
     layout.write(JOURNAL, json.dumps(journal), durable=True)
 
 
-def move_in(layout: ReplicaLayout, source: Path, config: Path) -> None:
+def move_in(layout: ReplicaLayout, source: GuardedPath, config: GuardedPath) -> None:
     """Move the data into place with their configuration, and keep Debian's tools from starting the former server."""
     if data_directory.version_of(layout.data):
         return
@@ -65,18 +66,17 @@ def move_in(layout: ReplicaLayout, source: Path, config: Path) -> None:
     for name, target in journal["links"].items():  # A relative link would no longer lead there.
         link = layout.directory / f"{IN_TRANSIT}.link"
         link.unlink(missing_ok=True)
-        link.symlink_to(target)
-        os.lchown(link, transit.stat().st_uid, -1)
+        link.symlink_to(target, user=layout.user)
         link.replace(_inside(transit, name))
         sync_directory((transit / name).parent)
     for name in journal["directories"]:
-        _make_directories(layout, _inside(transit, name))
+        data_sets.make_directories(layout, _inside(transit, name))
     _write_files(layout, transit, journal["files"])
     transit.rename(layout.data)
     sync_directory(layout.directory)
 
 
-def move_out(layout: ReplicaLayout, source: Path, config: Path) -> None:
+def move_out(layout: ReplicaLayout, source: GuardedPath, config: GuardedPath) -> None:
     """Move the data back, as a stand-alone primary with its former configuration files."""
     path, transit = layout.directory / JOURNAL, layout.directory / IN_TRANSIT
     if not path.exists():
@@ -89,7 +89,7 @@ def move_out(layout: ReplicaLayout, source: Path, config: Path) -> None:
     if transit.exists():
         (transit / "standby.signal").unlink(missing_ok=True)
         for slot in transit.glob(f"pg_replslot/{SLOT_PREFIX}*"):
-            shutil.rmtree(slot)
+            slot.remove_tree()
         if not journal.get("restored"):
             _write_files(layout, transit, journal["originals"])
             layout.write(JOURNAL, json.dumps(journal | {"restored": True}), durable=True)
@@ -107,30 +107,27 @@ def move_out(layout: ReplicaLayout, source: Path, config: Path) -> None:
     sync_directory(layout.directory)
 
 
-def _write_start_conf(layout: ReplicaLayout, config: Path, text: str) -> None:
-    replace_file(config.with_name("start.conf"), os.fsencode(text), mode=0o644, durable=True, owner=layout.user)
+def _write_start_conf(layout: ReplicaLayout, config: GuardedPath, text: str) -> None:
+    """Replace Debian's start.conf. The journal alone must not make root create one."""
+    path = config.with_name("start.conf")
+    if path.exists():
+        replace_file(path, os.fsencode(text), mode=0o644, durable=True, owner=layout.user)
 
 
-def _write_files(layout: ReplicaLayout, data: Path, files: Mapping[str, str | None]) -> None:
+def _write_files(layout: ReplicaLayout, data: GuardedPath, files: Mapping[str, str | None]) -> None:
     for name, text in files.items():
         path = _inside(data, name)
         if text is None:
             path.unlink(missing_ok=True)
         else:
-            _make_directories(layout, path.parent)
+            data_sets.make_directories(layout, path.parent)
             replace_file(path, os.fsencode(text), mode=0o600, durable=True, owner=layout.user)
 
 
-def _inside(data: Path, name: str) -> Path:
+def _inside(data: GuardedPath, name: str) -> GuardedPath:
     """Return a path of the journal, which the server's user can edit, after checking that it stays in the data."""
     if not (data / name).parent.resolve().is_relative_to(data.parent.resolve() / data.name):
         raise ClusterError(
             "data-unusable", f"{data / name} leads out of the data directory. Replace the link by a copy"
         )
     return data / name
-
-
-def _make_directories(layout: ReplicaLayout, path: Path) -> None:
-    for each in reversed((path, *path.parents)):
-        if not each.exists():
-            data_sets.make_directory(layout, each)

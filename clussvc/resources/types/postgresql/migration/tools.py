@@ -4,26 +4,26 @@ from __future__ import annotations
 
 import contextlib
 import re
-import shutil
-import tempfile
-from collections.abc import Iterator, Mapping
-from pathlib import Path
+from collections.abc import Mapping
+from pathlib import Path, PurePath
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server.conf_files import quoted
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, parse_control
+from clussvc.resources.types.postgresql.server.user_access import temporary_directory
 
 
 def output_of(context: Job, *argv: str | Path, environment: Mapping[str, str] | None = None) -> str:
     """Run a program as the server's user, and return its output. Raises ClusterError if it fails."""
     done = context.run(argv, environment=environment)
     if done.status:
-        raise ClusterError("failed", f"{Path(argv[0]).name} failed: {failure_reason(done.output)}")
+        raise ClusterError("failed", f"{PurePath(argv[0]).name} failed: {failure_reason(done.output)}")
     return done.output
 
 
-def control_of(context: Job, programs: Path, data: Path) -> dict[str, str]:
+def control_of(context: Job, programs: Path, data: GuardedPath) -> dict[str, str]:
     """Return the fields of a control file."""
     return parse_control(output_of(context, programs / "pg_controldata", data))
 
@@ -41,9 +41,6 @@ def settings_text(settings: Mapping[str, str]) -> str:
     return "".join(f"{name} = {quoted(value)}\n" for name, value in settings.items())
 
 
-@contextlib.contextmanager
-def scratch_directory(context: Job) -> Iterator[Path]:
+def scratch_directory(context: Job) -> contextlib.AbstractContextManager[GuardedPath]:
     """Provide a temporary directory that only the server's user can enter."""
-    with tempfile.TemporaryDirectory(prefix="clussvc-postgresql-") as name:
-        shutil.chown(name, context.layout.user)
-        yield Path(name)
+    return temporary_directory(context.layout.user, "clussvc-postgresql-")

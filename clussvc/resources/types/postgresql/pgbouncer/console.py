@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import threading
 import time
@@ -10,6 +11,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.server.connection import SqlSession, driver_problems
+from clussvc.resources.types.postgresql.server.user_access import copy_in_memory
 
 DEFAULT_PORT: Final = 6432
 TIMEOUT_S: Final = 2.0
@@ -44,12 +46,19 @@ class Console(SqlSession):
         """Connect over TCP, without the settings of a server session, which PgBouncer rejects."""
         if problems := driver_problems():
             raise ClusterError("program-not-found", problems[0])
+        self._pool, self._limit_s, self._lock = pool, TIMEOUT_S, threading.Lock()
+        try:
+            with copy_in_memory(pool.ca_file) if pool.ca_file else contextlib.nullcontext("/nonexistent") as ca_file:
+                self._log_in(pool, ca_file)
+        except OSError as error:
+            raise ClusterError("not-connected", f"CaFile {pool.ca_file} cannot be read: {error.strerror}") from error
+
+    def _log_in(self, pool: Pool, ca_file: str) -> None:
         from psycopg import pq
         from psycopg.conninfo import make_conninfo
 
         address = split_address(pool.address)
         assert address is not None, "the property was validated"
-        self._pool, self._limit_s, self._lock = pool, TIMEOUT_S, threading.Lock()
         conninfo = make_conninfo(
             "dbname=pgbouncer application_name=clussvc options='' hostaddr='' passfile=/nonexistent gssencmode=disable",
             host=address[0],
@@ -57,7 +66,7 @@ class Console(SqlSession):
             user=pool.user,
             password=pool.password,
             sslmode="verify-full" if pool.ca_file else "prefer",
-            sslrootcert=pool.ca_file or "/nonexistent",
+            sslrootcert=ca_file,
         )
         self._connection = pq.PGconn.connect_start(conninfo.encode())
         try:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import signal
 import threading
 from collections.abc import Iterator
@@ -15,6 +14,7 @@ from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
 from clussvc.resources.types.postgresql.server.health import free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 
 POLL_INTERVAL_S: Final = 0.25
 """An ordinary promotion is over before the first poll."""
@@ -72,7 +72,7 @@ def logical_senders(session: SqlSession) -> dict[int, int | None]:
 
 
 @contextlib.contextmanager
-def ending_senders(senders: dict[int, int | None], after_s: float = SUBSCRIBER_TIMEOUT_S) -> Iterator[None]:
+def ending_senders(senders: dict[int, int | None], user: str, after_s: float = SUBSCRIBER_TIMEOUT_S) -> Iterator[None]:
     """End these WAL senders if the shutdown in the block is slow.
 
     They would wait without limit for a blocked subscriber, or for a replica that has just failed.
@@ -86,8 +86,7 @@ def ending_senders(senders: dict[int, int | None], after_s: float = SUBSCRIBER_T
             pause_s = SIGNAL_INTERVAL_S
             for pid, started in senders.items():
                 if started is not None and started_at(pid) == started:
-                    with contextlib.suppress(ProcessLookupError):
-                        os.kill(pid, signal.SIGTERM)
+                    signal_process(pid, user, signal.SIGTERM)
 
     if senders:
         threading.Thread(target=end, name="blocking senders", daemon=True).start()

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import contextlib
 import json
-import shutil
 import time
 from collections.abc import Iterator, Mapping
 from functools import partial
-from pathlib import Path
+from pathlib import PurePath
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.type_info import PropertyInfo
@@ -79,7 +79,7 @@ class CloneWorker(Worker):
         super().__init__(server)
         self._layout, self._resource, self._upstream = server.layout, server.resource, server.upstream
         self._new = data_sets.directory_of(server.layout, NEW)
-        self._staged: list[Path] = []
+        self._staged: list[GuardedPath] = []
         self._clones = 0
         """How many clones were completed since the replica last streamed."""
         self._last_error = ""
@@ -92,7 +92,7 @@ class CloneWorker(Worker):
         yield from check_absolute(values, "WalFolder")
         if values.get("CloneFrom", "primary") not in ("primary", "backup"):
             yield f"CloneFrom is {values['CloneFrom']!r}; it must be primary or backup"
-        wal, data = Path(str(values.get("WalFolder") or "")), Path(str(values.get("Folder")), "data")
+        wal, data = PurePath(str(values.get("WalFolder") or "")), PurePath(str(values.get("Folder")), "data")
         if wal.is_absolute() and (wal.is_relative_to(data) or data.is_relative_to(wal)):
             yield f"WalFolder overlaps {data}. Give a directory of its own"
 
@@ -260,7 +260,7 @@ class CloneWorker(Worker):
         argv += ["-d", self._upstream.client_conninfo()]
         transfer(self.server, self._watch, argv, tool_environment(version))
 
-    def _tablespaces(self) -> tuple[str, list[Path]]:
+    def _tablespaces(self) -> tuple[str, list[GuardedPath]]:
         """Return the primary's major version and the locations of its tablespaces."""
         try:
             version, locations = json.loads(self._upstream.query(TABLESPACES))
@@ -270,17 +270,23 @@ class CloneWorker(Worker):
                 links = data_sets.links_in(data := self._layout.data)
                 return data_directory.version_of(data), [to for link, to in links.items() if link.name != "pg_wal"]
             raise
-        return str(version), [*map(Path, locations)]
+        return str(version), [*map(GuardedPath, locations)]
 
-    def _wal_location(self) -> Path | None:
+    def _wal_location(self) -> GuardedPath | None:
         given, data = self.server.values.get("WalFolder"), self._layout.data
-        return Path(str(given)) if given else data_sets.links_in(data).get(data / "pg_wal")
+        return (
+            data_sets.make_wal_directory(self._layout, str(given))
+            if given
+            else data_sets.links_in(data).get(data / "pg_wal")
+        )
 
-    def _stage_beside(self, location: Path, version: str, *, is_wal: bool = False) -> Path:
+    def _stage_beside(self, location: GuardedPath, version: str, *, is_wal: bool = False) -> GuardedPath:
         data_sets.require_free(self._layout, location, version, is_wal=is_wal)
-        self._staged.append(staged := data_sets.beside(location, NEW))
-        shutil.rmtree(staged, ignore_errors=True)
-        return data_sets.make_directory(self._layout, staged)
+        data_sets.require_location(self._layout, location)
+        data_sets.beside(location, NEW).remove_tree(ignore_errors=True)
+        staged = data_sets.make_location(self._layout, location, NEW)
+        self._staged.append(staged)
+        return staged
 
     def _adapt(self) -> None:
         version = data_directory.version_of(self._new)
@@ -297,7 +303,7 @@ class CloneWorker(Worker):
         data_sets.remove(self._layout, NEW)
         # Release 0.2.0 prepared a base backup in the directory "new".
         for directory in (*self._staged, self._layout.directory / "new"):
-            shutil.rmtree(directory, ignore_errors=True)
+            directory.remove_tree(ignore_errors=True)
         self._staged = []
 
     def _make_room(self, failure: str, discard: bool) -> None:

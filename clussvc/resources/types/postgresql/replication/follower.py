@@ -10,14 +10,13 @@ the primary lacks.
 from __future__ import annotations
 
 import contextlib
-import os
 import select
-import shutil
 import signal
 import threading
 import time
 from typing import Final
 
+from clussvc.linux.guarded import UnsafePathError
 from clussvc.linux.net.neighbours import Neighbour
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.listening import PORT_TAKEN
@@ -41,6 +40,7 @@ from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY
 from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE, Replay
 from clussvc.resources.types.postgresql.server.timelines import Lineage
+from clussvc.resources.types.postgresql.server.user_access import free_bytes, signal_process
 
 SETTINGS_EVERY_S: Final = 2.0
 RESTARTS_APART_S: Final = 2 * SETTINGS_EVERY_S
@@ -266,13 +266,14 @@ class Follower:
         code = error.code if isinstance(error, ClusterError) else ""
         if code == "not-permitted":
             return not self.disrupting  # The lease was lost. The replica may yet be suspended and resumed.
-        if code in ("data-unusable", PORT_TAKEN):
+        is_unsafe = isinstance(error, UnsafePathError)
+        if code in ("data-unusable", PORT_TAKEN) or (is_unsafe and self.disrupting):
             self._resource.failed(str(error))
             return False
         if code not in ("no-answer", "query-failed", SERVER_FULL) and str(error) != self._last_warning:
             self._last_warning = str(error)
             self._resource.log_warning(f"replicating from the primary: {error}")
-        elif code == "leader-refuses":  # A new primary refuses briefly, so warn only the second time.
+        elif code == "leader-refuses" or is_unsafe:  # A new primary refuses briefly, so warn only the second time.
             self._resource.raise_warning("replication", str(error))
         return True
 
@@ -361,8 +362,7 @@ class Follower:
         if pid and (moved or (now_s - self._tried_s > RECONNECT_AFTER_S and now_s < self._fast_until_s)):
             # Restart the WAL receiver. It would wait a long time for the primary's old node, or for a lost packet.
             self._tried_s = now_s
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(int(pid), signal.SIGTERM)
+            signal_process(int(pid), self._layout.user, signal.SIGTERM)
 
     def _repair(self, stopping: threading.Event) -> None:
         """Repair replication from a primary that is up but sends no WAL: create a slot, then rewind, then take a base
@@ -410,7 +410,7 @@ class Follower:
     def _lacks_space(self) -> bool:
         """Return whether a full disk explains the standstill, and warn if so. No repair of the data helps then."""
         for directory in (self._layout.data, self._layout.data / "pg_wal"):
-            if shutil.disk_usage(directory).free < FREE_BYTES_MIN:
+            if free_bytes(directory) < FREE_BYTES_MIN:
                 text = f"the disk of {directory} has no room for more WAL. Free some space, or enlarge it"
                 self._resource.raise_warning("replication", text)
                 self._stuck_s = None

@@ -49,7 +49,7 @@ class Peer:
         directory = str(self._resource.provider("PostgreSQL Copy").ProgramFolder)
         psql = data_directory.find_programs(directory, data_directory.version_of(layout.data)) / "psql"
         # The host stays the primary's address, which is the name in the server certificates.
-        conninfo = read_settings(layout.data / AUTO_CONF).get("primary_conninfo", "")
+        conninfo = read_settings(layout.data / AUTO_CONF, user=layout.user).get("primary_conninfo", "")
         if name := self._resource.provider("PostgreSQL Copy").properties.get("TlsServerName"):
             conninfo += f" {conninfo_text({'host': name})}"  # It is missing while the replica knows of no primary.
         environment = tool_environment(data_directory.version_of(layout.data))

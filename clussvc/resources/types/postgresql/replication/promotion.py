@@ -5,7 +5,6 @@ A promotion also ends a point-in-time recovery (PITR) from the WAL archive.
 
 from __future__ import annotations
 
-import os
 import signal
 from collections.abc import Callable, Collection
 from typing import Final
@@ -19,6 +18,7 @@ from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Ro
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import describe, history_name, newest_timeline
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 
 CONFIRM_EVERY_MS: Final = 1_000
 
@@ -130,7 +130,7 @@ def next_timeline(resource: Resource, layout: ReplicaLayout, copies: Copies, *, 
 
 def clear_recovery_targets(layout: ReplicaLayout, run_query: Callable[[str], list[Row]]) -> None:
     """Remove the settings of a finished restore, which base backups and rewinds would copy to other nodes."""
-    for name in read_settings(layout.data / AUTO_CONF):
+    for name in read_settings(layout.data / AUTO_CONF, user=layout.user):
         if name.startswith("recovery_target"):
             run_query(f"alter system reset {name}")
 
@@ -157,4 +157,5 @@ class SkippedTimelines:
         elif not ready.exists():
             self._layout.write(f"data/pg_wal/archive_status/{ready.name}", "")
             for (pid,) in run_query("select pid from pg_stat_activity where backend_type = 'archiver'"):
-                os.kill(int(pid), signal.SIGUSR1)  # Otherwise it checks for new files only once a minute.
+                # Otherwise it checks for new files only once a minute.
+                signal_process(int(pid), self._layout.user, signal.SIGUSR1)

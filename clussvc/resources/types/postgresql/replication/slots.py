@@ -7,9 +7,7 @@ standbys to the position that they have on the primary.
 
 from __future__ import annotations
 
-import contextlib
 import json
-import os
 import re
 import signal
 from collections.abc import Iterator, Mapping
@@ -28,6 +26,7 @@ from clussvc.resources.types.postgresql.server.connection import SqlSession, lit
 from clussvc.resources.types.postgresql.server.data_directory import version_of
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import segment_suffix
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.worker import Worker
 
 FAILOVER_SLOTS_VERSION: Final = 17
@@ -231,7 +230,7 @@ class SlotWorker(Worker):
                     server.resource.report_event(f"the logical slot {slot.name} was dropped, as the primary lacks it")
         expected = [each for each in theirs.values() if each.name in wanted or (synchronizes and each.failover)]
         if any(each.logical for each in expected):
-            _wake_slot_sync(session)
+            _wake_slot_sync(session, self.server.layout.user)
         size = segment_size(session)
         unready = [
             each.name
@@ -254,8 +253,7 @@ def _drop(session: SqlSession, name: str, *, only_on_standby: bool = False) -> b
     return bool(session.query(f"select pg_drop_replication_slot({literal(name)}){condition}"))
 
 
-def _wake_slot_sync(session: SqlSession) -> None:
+def _wake_slot_sync(session: SqlSession, user: str) -> None:
     """Make the server synchronize now. After a quiet period it would sleep for up to 30 s."""
     for (pid,) in session.query("select pid from pg_stat_activity where backend_type = 'slotsync worker'"):
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(int(pid), signal.SIGHUP)
+        signal_process(int(pid), user, signal.SIGHUP)

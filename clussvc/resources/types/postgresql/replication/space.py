@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-import shutil
 from collections import Counter
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server.user_access import free_bytes
 from clussvc.resources.types.postgresql.server.worker import PrimaryServer
 
 GROWTH: Final = 1.1
@@ -32,15 +32,15 @@ pg_database_size, it needs only the privileges of pg_rewind.
 """
 
 
-def needed_bytes(upstream: PrimaryServer, data: Path, wal: Path | None) -> dict[Path, int]:
+def needed_bytes(upstream: PrimaryServer, data: GuardedPath, wal: GuardedPath | None) -> dict[GuardedPath, int]:
     """Return the space that a copy of the primary needs in each directory. Raises ClusterError."""
     sizes, wal_bytes = json.loads(upstream.query("set jit = off", SIZES))
-    needed = Counter({Path(location or data.parent): int(size * GROWTH) for location, size in sizes.items()})
+    needed = Counter({GuardedPath(location or data.parent): int(size * GROWTH) for location, size in sizes.items()})
     needed[wal or data.parent] += wal_bytes
     return needed
 
 
-def shortage(data: Path, needed: Mapping[Path, int]) -> str:
+def shortage(data: GuardedPath, needed: Mapping[GuardedPath, int]) -> str:
     """Describe the space that would still be missing without the data in ``data``; empty if there is enough."""
     missing: Counter[int] = Counter()
     directories = {}
@@ -51,10 +51,11 @@ def shortage(data: Path, needed: Mapping[Path, int]) -> str:
     roots = [] if data.is_symlink() else [data]
     for link, target in data_sets.links_in(data).items():
         roots += data_sets.contents(target, data_directory.version_of(data), is_wal=link.name == "pg_wal")
-    for status in (path.lstat() for root in roots for path in (root, *root.rglob("*"))):
-        if status.st_nlink == 1:
-            missing[status.st_dev] -= status.st_blocks * 512
+    for root in roots:
+        for _, status in ((root, root.lstat()), *root.descendants()):
+            if status.st_nlink == 1:
+                missing[status.st_dev] -= status.st_blocks * 512
     for device, directory in directories.items():
-        if (lacking := missing[device] - shutil.disk_usage(directory).free) > 0:
+        if (lacking := missing[device] - free_bytes(directory)) > 0:
             return f"{directory} needs {(lacking >> 20) + 1} MiB more for a new copy"
     return ""

@@ -19,7 +19,7 @@ from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Properties, update_warning
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.repository import Repository
-from clussvc.resources.types.postgresql.server.data_directory import running_here, system_identifier, version_of
+from clussvc.resources.types.postgresql.server.data_directory import running_with, system_identifier, version_of
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout, slot_of
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
@@ -150,7 +150,7 @@ class StandbyClusterWorker(Worker):
     def before_start(self) -> None:
         """Keep a replayed CREATE TABLESPACE from linking to the files of a source on the same machine."""
         data = self.server.layout.data
-        if is_standby_cluster(self.server.values) and system_identifier(data) in map(system_identifier, running_here()):
+        if is_standby_cluster(self.server.values) and running_with(system_identifier(data)):
             (data / "pg_tblspc").chmod(0o500)
 
     def poll(self) -> None:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import count
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.connection import literal
+from clussvc.resources.types.postgresql.server.user_access import read_as
 
 AUTO_CONF: Final = "postgresql.auto.conf"
 """The file that ALTER SYSTEM writes. It overrides all others."""
@@ -15,6 +18,8 @@ STOP_TARGETS: Final = tuple(f"recovery_target{suffix}" for suffix in ("", "_lsn"
 """The settings that end a recovery before the end of the WAL."""
 TRUE_WORDS: Final = ("on", "true", "yes", "1")
 INCLUDE_DEPTH_MAX: Final = 10
+INCLUDES_MAX: Final = 1_000
+"""Directories that include each other would otherwise be read without end."""
 _SETTING: Final = re.compile(r"\s*([\w.]+)\s*=?\s*(?:'((?:[^'\\]|\\.|'')*)'|([^\s#]*))")
 
 
@@ -31,9 +36,16 @@ def name_in(line: str) -> str:
     return parse_line(line)[0]
 
 
-def read_settings(*files: Path) -> dict[str, str]:
-    """Return the settings in these files and their includes. A later value wins, and a missing file is skipped."""
-    return {name: value for path in files for name, value in _entries(path, INCLUDE_DEPTH_MAX)}
+def read_settings(*files: Path, user: str) -> dict[str, str]:
+    """Return the settings in these files and their includes. A later value wins, and a missing file is skipped.
+
+    So is an include that the server's ``user`` may not read. The server reports that itself.
+    """
+    settings: dict[str, str] = {}
+    for path in map(GuardedPath, files):
+        if path.is_file():
+            settings.update(_entries(path, path.read_bytes(), user, INCLUDE_DEPTH_MAX, count()))
+    return settings
 
 
 def conf_text(base: Path | None, settings: Sequence[str]) -> str:
@@ -53,14 +65,27 @@ def quoted(value: str) -> str:
     return literal(value).replace("\\", "\\\\")
 
 
-def _entries(path: Path, depth: int) -> Iterator[tuple[str, str]]:
-    if not depth or not path.is_file():
-        return
-    for name, value in map(parse_line, path.read_text(errors="replace").splitlines()):
-        if name in ("include", "include_if_exists"):
-            yield from _entries(path.parent / value, depth - 1)
-        elif name == "include_dir":
-            for included in sorted((path.parent / value).glob("[!.]*.conf")):
-                yield from _entries(included, depth - 1)
+def _entries(
+    path: GuardedPath, content: bytes, user: str, depth: int, includes: Iterator[int]
+) -> Iterator[tuple[str, str]]:
+    for name, value in map(parse_line, content.decode(errors="replace").splitlines()):
+        if name in ("include", "include_if_exists", "include_dir"):
+            for included in _included_files(path.parent / value, is_directory=name == "include_dir"):
+                if depth > 1 and next(includes) < INCLUDES_MAX:
+                    yield from _entries(included, _read_included(included, user), user, depth - 1, includes)
         elif name:
             yield name, value
+
+
+def _included_files(path: GuardedPath, *, is_directory: bool) -> list[GuardedPath]:
+    try:
+        return sorted(path.glob("[!.]*.conf")) if is_directory else [path] if path.is_file() else []
+    except PermissionError:
+        return []
+
+
+def _read_included(path: GuardedPath, user: str) -> bytes:
+    try:
+        return read_as(path, user)
+    except (PermissionError, FileNotFoundError, IsADirectoryError):
+        return b""

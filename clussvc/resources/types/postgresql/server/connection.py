@@ -12,6 +12,8 @@ without PostgreSQL has no libpq.
 from __future__ import annotations
 
 import ctypes
+import os
+import pwd
 import re
 import select
 import sys
@@ -22,7 +24,9 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import package_hint
+from clussvc.linux.process.run_as import owner_ids
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.config.sessions import no_timeouts, session_options
 
@@ -105,9 +109,19 @@ class SqlSession:
     """
 
     def __init__(
-        self, directory: Path, port: int, user: str, *, limit_s: float = DEFAULT_TIMEOUT_S, database: str = "postgres"
+        self,
+        directory: Path,
+        port: int,
+        user: str,
+        *,
+        limit_s: float = DEFAULT_TIMEOUT_S,
+        database: str = "postgres",
+        owner: str = "",
     ) -> None:
-        """Connect to the socket in ``directory``. ``limit_s`` is the timeout for that and for each query."""
+        """Connect to the socket in ``directory``. ``limit_s`` is the timeout for that and for each query.
+
+        ``owner`` is the account that runs the server. Nothing is sent to a process of any other.
+        """
         set_verbosity = _load_driver()
         from psycopg import pq
         from psycopg.conninfo import make_conninfo
@@ -117,8 +131,9 @@ class SqlSession:
         """Why the server's own user was refused, if this session has the cluster's role instead."""
         self._limit_s = limit_s
         self._lock = threading.Lock()  # Two threads in one libpq connection would crash the monitor.
+        peer = _required_peer(GuardedPath(directory, f".s.PGSQL.{port}"), owner)
         conninfo = make_conninfo(
-            "", host=str(directory), port=port, user=user, dbname=database, **_CONNECTION_PARAMETERS
+            "", host=str(directory), port=port, user=user, dbname=database, requirepeer=peer, **_CONNECTION_PARAMETERS
         )
         self._connection: PGconn = pq.PGconn.connect_start(conninfo.encode())
         set_verbosity(self._connection.pgconn_ptr, _PQERRORS_VERBOSE)
@@ -225,6 +240,19 @@ class SqlSession:
         while not poller.poll(1000 * min(max(deadline_s - time.monotonic(), 0), _POLL_MAX_S)):
             if time.monotonic() >= deadline_s:
                 raise TimeoutError("timed out")
+
+
+def _required_peer(socket: GuardedPath, owner: str) -> str:
+    """Check that no link leads astray from a socket, and return the value of requirepeer. Raises ClusterError.
+
+    libpq appends the socket's name to a directory itself, so the socket cannot stay pinned. If it is replaced after
+    this check, libpq closes the connection before it sends anything.
+    """
+    try:
+        with socket.pinned(os.W_OK):
+            return owner and pwd.getpwuid(owner_ids(owner, "")[0]).pw_name
+    except OSError as error:
+        raise _no_answer(error.strerror or str(error)) from error
 
 
 def literal(text: str) -> str:

@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import pwd
 import re
-import shutil
 import signal
 import stat
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
+from pathlib import Path, PurePath
 from typing import Final
 
 from clussvc.linux.files import sync_directory
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.host.distribution import Family, detect
 from clussvc.linux.process.procfs import all_processes
 from clussvc.linux.storage.free_space import free_space
@@ -62,14 +63,14 @@ def property_problems(values: Mapping[str, PropertyValue]) -> list[str]:
         problems.append(f"StopMode is {mode!r}; it must be one of: {', '.join(STOP_SIGNALS)}")
     if user in ("", "root", "0"):
         problems.append(f"User is {user!r}; PostgreSQL runs as an ordinary user, such as postgres")
-    if ".." in Path(directory).parts or Path(directory) in (Path("/"), Path(".")):
+    if ".." in PurePath(directory).parts or PurePath(directory) in (PurePath("/"), PurePath(".")):
         problems.append(f"DataFolder is {directory!r}; give a dedicated directory, such as data or /srv/sql/data")
     if not _may_hold_socket(directory):
         problems.append(f"DataFolder has a comma or more than {SOCKET_PATH_MAX} characters, so it cannot hold a socket")
     return problems
 
 
-def settings_for(directory: Path, addresses: Sequence[str], port: int) -> dict[str, object]:
+def settings_for(directory: GuardedPath, addresses: Sequence[str], port: int) -> dict[str, object]:
     """Return the command-line settings, which override the server's configuration files."""
     settings: dict[str, object] = {
         "data_directory": directory,
@@ -90,7 +91,7 @@ def find_programs(given: str, wanted: str = "") -> Path:
     Raises ClusterError(``program-not-found``).
     """
     if given:
-        return Path(given)
+        return GuardedPath(given)
     host = detect()
     known = postgresql_directories(host)
     versions = list(known)
@@ -110,7 +111,7 @@ def find_programs(given: str, wanted: str = "") -> Path:
     return known[wanted or versions[-1]]
 
 
-def check(directory: Path, user: str) -> None:
+def check(directory: GuardedPath, user: str) -> None:
     """Check that the server would accept the directory. Raises ClusterError(``data-unusable``) with the remedy."""
     if not _may_hold_socket(str(directory)):
         raise _unusable(
@@ -143,9 +144,14 @@ def check(directory: Path, user: str) -> None:
 
 def processes_in(directory: Path) -> list[int]:
     """Return the pids of all PostgreSQL processes that run on this data directory."""
-    if not directory.exists():
-        return []
-    found, here = [], directory.stat()
+    try:
+        here = directory.stat()
+    except OSError as error:
+        # No server has reached its data through a link that its user cannot follow.
+        if isinstance(error, UnsafePathError) or error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+            return []
+        raise
+    found = []
     for pid in all_processes():
         with contextlib.suppress(OSError):
             if _is_postgres(pid) and os.path.samestat(Path(f"/proc/{pid}/cwd").stat(), here):
@@ -162,17 +168,27 @@ def _is_postgres(pid: int) -> bool:
         os.close(descriptor)
 
 
-def running_here() -> set[Path]:
-    """Return the data directories of all PostgreSQL servers on this machine."""
+def running_here() -> set[GuardedPath]:
+    """Return the data directories of all PostgreSQL servers on this machine. Any user can start such a process."""
     found = set()
     for pid in all_processes():
         with contextlib.suppress(OSError):
             if _is_postgres(pid):
-                found.add(Path(f"/proc/{pid}/cwd").readlink())
+                found.add(GuardedPath(os.readlink(f"/proc/{pid}/cwd")))
     return found
 
 
-def refuse_second_server(directory: Path) -> None:
+def running_with(system: int) -> list[GuardedPath]:
+    """Return the data directories of the servers on this machine that have this system identifier."""
+    directories = []
+    for directory in running_here():
+        with contextlib.suppress(OSError):
+            if system_identifier(directory) == system:
+                directories.append(directory)
+    return directories
+
+
+def refuse_second_server(directory: GuardedPath) -> None:
     """Raise ClusterError(``already-running``) if a server on this machine uses the directory. Other nodes cannot access
     it.
     """
@@ -187,7 +203,7 @@ def refuse_second_server(directory: Path) -> None:
             )
 
 
-def is_shared_memory_attached(directory: Path) -> bool:
+def is_shared_memory_attached(directory: GuardedPath) -> bool:
     """Return whether the System V segment that ``postmaster.pid`` names is still attached."""
     try:
         key, identifier = map(int, (directory / "postmaster.pid").read_text().splitlines()[6].split())
@@ -198,7 +214,7 @@ def is_shared_memory_attached(directory: Path) -> bool:
     return any((int(row[0]) - key) % 2**32 == 0 and int(row[1]) == identifier and int(row[6]) for row in segments)
 
 
-def await_shared_memory_release(directory: Path) -> None:
+def await_shared_memory_release(directory: GuardedPath) -> None:
     """Wait until the kernel has detached the shared memory of a killed server, because a new one refuses to start.
 
     The memory can outlive its processes briefly, for example while another program reads their files in ``/proc``.
@@ -209,7 +225,7 @@ def await_shared_memory_release(directory: Path) -> None:
         time.sleep(0.01)
 
 
-def remove_stale_locks(directory: Path) -> None:
+def remove_stale_locks(directory: GuardedPath) -> None:
     """Remove the lock files of a killed server. They would block a start if another process of that user reused the
     pid.
     """
@@ -217,27 +233,27 @@ def remove_stale_locks(directory: Path) -> None:
         path.unlink(missing_ok=True)
 
 
-def is_empty(directory: Path) -> bool:
+def is_empty(directory: GuardedPath) -> bool:
     """Return whether the directory is empty or missing."""
     return not directory.exists() or (directory.is_dir() and not any(directory.iterdir()))
 
 
 def initdb(
     resource: Resource,
-    directory: Path,
+    directory: GuardedPath,
     programs: Path,
     user: str,
     *options: str,
-    mark: Callable[[Path], None] | None = None,
+    mark: Callable[[GuardedPath], None] | None = None,
 ) -> None:
     """Create a database beside the directory, and move it into place atomically. Existing contents are kept.
 
     ``mark`` is called with the new directory before it is moved. Raises ClusterError(``not-initialised``).
     """
     new = directory.with_name(f".{directory.name}.new")
-    shutil.rmtree(new, ignore_errors=True)  # A crash may have left it.
+    new.remove_tree(ignore_errors=True)  # A crash may have left it.
     new.mkdir(mode=0o700, parents=True)
-    shutil.chown(new, user)
+    new.give_to(user)
     argv = [str(programs / "initdb"), "-D", str(new), "--data-checksums", "--encoding=UTF8", *options]
     # The collation must not depend on the node, or indexes would be wrong after a failover.
     argv += ["--locale=C.UTF-8", "--auth-local=peer", "--auth-host=scram-sha-256"]
@@ -247,15 +263,15 @@ def initdb(
             raise ClusterError(
                 "not-initialised", f"no database could be created in {directory}: {failure_reason(done.output)}"
             )
-        with open(new / "pg_hba.conf", "a") as rules:
+        with (new / "pg_hba.conf").open("a") as rules:
             rules.write("\n# Password logins from the networks of the nodes.\nhost all all samenet scram-sha-256\n")
             rules.flush()
             os.fsync(rules.fileno())
         if mark is not None and is_empty(directory):
             mark(new)
-        os.replace(new, directory)  # The kernel refuses this if the directory is not empty.
+        new.replace(directory)  # The kernel refuses this if the directory is not empty.
     finally:
-        shutil.rmtree(new, ignore_errors=True)
+        new.remove_tree(ignore_errors=True)
     sync_directory(directory.parent)
 
 
@@ -270,11 +286,11 @@ def failure_reason(output: str) -> str:
     return f"{reason}: {remedy}" if remedy else reason
 
 
-def space_shortage(directory: Path) -> str:
+def space_shortage(directory: GuardedPath) -> str:
     """Return advice if the data or the WAL lack room for a recovery. The server's messages do not always say so."""
     for path in (directory, directory / "pg_wal"):
-        with contextlib.suppress(OSError):
-            space = free_space(str(path))
+        with contextlib.suppress(OSError), path.pinned() as pinned:
+            space = free_space(pinned)
             if space.free_bytes < RECOVERY_BYTES_MIN or space.free_inodes == 0:
                 left = "no inodes" if space.free_inodes == 0 else f"only {space.free_bytes >> 20} MiB"
                 return f"{path} has {left} left: free some space on that disk, or enlarge it"
@@ -298,7 +314,7 @@ def _may_hold_socket(directory: str) -> bool:
     return "," not in directory and len(os.fsencode(directory)) <= SOCKET_PATH_MAX
 
 
-def version_of(directory: Path) -> str:
+def version_of(directory: GuardedPath) -> str:
     """Return the major version of the data directory; empty if it has no database."""
     with contextlib.suppress(FileNotFoundError, NotADirectoryError):
         return (directory / "PG_VERSION").read_text().strip()
@@ -310,10 +326,13 @@ def parse_control(output: str) -> dict[str, str]:
     return {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
 
 
-def system_identifier(directory: Path) -> int:
+def system_identifier(directory: GuardedPath) -> int:
     """Return the system identifier, with which the control file begins, or 0 if there is no such file."""
-    with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-        return int.from_bytes((directory / "global" / "pg_control").read_bytes()[:8], sys.byteorder)
+    with (
+        contextlib.suppress(FileNotFoundError, NotADirectoryError),
+        (directory / "global/pg_control").open("rb") as file,
+    ):
+        return int.from_bytes(file.read(8), sys.byteorder)
     return 0
 
 

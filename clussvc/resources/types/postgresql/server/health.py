@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import signal
 import threading
@@ -23,6 +22,7 @@ from clussvc.resources.types.postgresql.server.connection import (
     literal,
 )
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 
 PROBE_EVERY_S: Final = 1.0
 STALL_TIMEOUT_S: Final = 15.0
@@ -121,5 +121,4 @@ def free_connections(layout: ReplicaLayout) -> None:
             if re.search(r" \S+\(\d+\)", title) and "walsender " not in title and f" {ROLE} " not in title:
                 sessions.append(pid)
     for pid in sessions[-SESSIONS_TO_END:]:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGTERM)
+        signal_process(pid, layout.user, signal.SIGTERM)

@@ -9,9 +9,11 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import Distribution, Family
 
 VERSION_TIMEOUT_S: Final = 5.0
+_NOBODY: Final = 65_534
 _POSTGRESQL_PREFIXES: Final = ("usr/lib/postgresql/", "usr/pgsql-", "usr/lib/postgresql")
 """Followed by the major version and /bin: the layouts of Debian, of the PostgreSQL project's RPMs, and of SUSE."""
 _versions: Final[dict[tuple[Path, int], str]] = {}
@@ -27,7 +29,7 @@ def postgresql_directories(host: Distribution) -> dict[str, Path]:
                 found.setdefault(version[0], server.parent)
     # The packages of RHEL and Fedora install one version, in /usr/bin.
     if on_path := shutil.which("postgres"):
-        server = Path(on_path).resolve()
+        server = GuardedPath(on_path).resolve()
         if server.parent not in [each.resolve() for each in found.values()] and (major := _major_version(server)):
             found.setdefault(major, server.parent)
     return dict(sorted(found.items(), key=lambda each: [int(part) for part in each[0].split(".")]))
@@ -47,13 +49,23 @@ def server_package(host: Distribution, major: str) -> str:
     return f"postgresql{major.replace('.', '')}-server"
 
 
-def _major_version(server: Path) -> str:
+def _major_version(server: GuardedPath) -> str:
     """Return the major version of a PostgreSQL server, or an empty string if it cannot be run."""
     try:
-        key = (server, os.stat(server).st_ctime_ns)
+        key = (server, server.stat().st_ctime_ns)
         if key not in _versions:
+            # An installation from source often belongs to the server's user, who could replace the program.
+            account = _NOBODY if os.geteuid() == 0 and server.exposure() else None
             done = subprocess.run(
-                [server, "--version"], capture_output=True, text=True, timeout=VERSION_TIMEOUT_S, check=True
+                [server, "--version"],
+                capture_output=True,
+                text=True,
+                timeout=VERSION_TIMEOUT_S,
+                check=True,
+                cwd="/",
+                user=account,
+                group=account,
+                extra_groups=None if account is None else [],
             )
             found = re.search(r"\(PostgreSQL\) (9\.\d|\d+)", done.stdout)
             _versions[key] = found[1] if found else ""

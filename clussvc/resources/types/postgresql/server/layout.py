@@ -22,9 +22,9 @@ it the primary.
 
 from __future__ import annotations
 
+import errno
 import os
 import re
-import shutil
 import signal
 import threading
 import time
@@ -35,6 +35,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.files import replace_file, sync_directory
+from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.process.tree import started_at
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import STILL_RUNNING
@@ -42,6 +43,7 @@ from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in
 from clussvc.resources.types.postgresql.server.connection import LOCKED_OUT, REFUSALS, SqlSession, literal
 from clussvc.resources.types.postgresql.server.timelines import remove_unused_placeholders
+from clussvc.resources.types.postgresql.server.user_access import runs_as, signal_process
 
 ROLE: Final = "clussvc"
 """The database role with which replicas connect to the primary."""
@@ -63,17 +65,22 @@ TLS_REQUIRED: Final = "tls"
 class ReplicaLayout:
     """The directory, port and user of one replica, with the operations on its files."""
 
-    directory: Path
+    directory: GuardedPath
     port: int
     user: str
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "directory", GuardedPath(self.directory))
 
     @classmethod
     def of(cls, values: Mapping[str, Any]) -> ReplicaLayout:
         """Create the layout from the properties of a PostgreSQL Replica."""
-        return cls(directory=Path(str(values["Folder"])), port=int(str(values["Port"])), user=str(values["User"]))
+        return cls(
+            directory=GuardedPath(str(values["Folder"])), port=int(str(values["Port"])), user=str(values["User"])
+        )
 
     @property
-    def data(self) -> Path:
+    def data(self) -> GuardedPath:
         """The data directory."""
         return self.directory / "data"
 
@@ -86,12 +93,14 @@ class ReplicaLayout:
     def connect(self, limit_s: float = 3.0, *, database: str = "postgres") -> SqlSession:
         """Open a session as the server's own user or, if that is locked out, as LOCAL_ROLE."""
         try:
-            return SqlSession(self.directory, self.port, self.user, limit_s=limit_s, database=database)
+            return SqlSession(self.directory, self.port, self.user, limit_s=limit_s, database=database, owner=self.user)
         except ClusterError as refusal:
             if refusal.code != LOCKED_OUT:
                 raise
             try:
-                session = SqlSession(self.directory, self.port, LOCAL_ROLE, limit_s=limit_s, database=database)
+                session = SqlSession(
+                    self.directory, self.port, LOCAL_ROLE, limit_s=limit_s, database=database, owner=self.user
+                )
             except ClusterError as error:
                 raise (refusal if error.code == LOCKED_OUT else error) from None
             session.refusal = refusal.message
@@ -109,8 +118,10 @@ class ReplicaLayout:
 
     def read(self, name: str) -> str:
         """Return the text of a small file; empty if there is none."""
-        path = self.directory / name
-        return path.read_text() if path.exists() else ""
+        try:
+            return (self.directory / name).read_text()
+        except (FileNotFoundError, NotADirectoryError):
+            return ""
 
     def write(self, name: str, text: str, *, durable: bool = False) -> None:
         """Atomically write a small file that only the server's user can read. ``durable`` also syncs it to disk."""
@@ -121,7 +132,7 @@ class ReplicaLayout:
     def prepare(self, password: str, clients: Sequence[str], *, readable: bool) -> None:
         """Create the directory, the password file for libpq, and the file with the client rules."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        shutil.chown(self.directory, self.user)
+        self.directory.give_to(self.user)
         self.directory.chmod(0o700)
         escaped = re.sub(r"([\\:])", r"\\\1", password)
         self.write("password", f"*:*:*:{ROLE}:{escaped}\n")
@@ -179,7 +190,7 @@ class ReplicaLayout:
     def was_promoted(self) -> bool:
         """Whether the standby was promoted outside the cluster."""
         signals = (self.data / name for name in ("standby.signal", "recovery.signal"))
-        return not any(map(Path.exists, signals)) and self.names_data(STANDBY_MARK)
+        return not any(map(GuardedPath.exists, signals)) and self.names_data(STANDBY_MARK)
 
     def refuse_if_promoted(self) -> None:
         """Raise ClusterError(``data-unusable``) if the standby was promoted outside the cluster."""
@@ -204,7 +215,7 @@ class ReplicaLayout:
         for path in [path for pattern in (".s.PGSQL.*", *unfinished) for path in self.directory.glob(pattern)]:
             path.unlink()
         for slot in (self.data / "pg_replslot").glob(f"{SLOT_PREFIX}*"):
-            shutil.rmtree(slot)  # It would retain WAL for replicas that now use another primary.
+            slot.remove_tree()  # It would retain WAL for replicas that now use another primary.
         remove_unused_placeholders(self.data)
         lines = self.read(f"data/{AUTO_CONF}").splitlines()
         ours = {"synchronous_standby_names": DUMMY_STANDBY, "primary_conninfo": conninfo}
@@ -224,7 +235,11 @@ class ReplicaLayout:
 
     def postmaster_pid(self) -> int:
         """Return the process id of the postmaster. Raises OSError or ValueError if no server runs."""
-        return int((self.data / "postmaster.pid").read_text().split("\n")[0])
+        lock = self.data / "postmaster.pid"
+        pid = int(lock.read_text().split("\n")[0])
+        if not runs_as(pid, self.user):
+            raise ProcessLookupError(errno.ESRCH, f"{lock} names no running process of {self.user}")
+        return pid
 
     def mark_stopped(self, server: int) -> None:
         """Record that the next exit of this server is intended. If the disk is full that fails, and the exit counts as
@@ -235,7 +250,10 @@ class ReplicaLayout:
 
     def was_stopped(self, server: int) -> bool:
         """Return whether the exit of that server was intended."""
-        return self.read("stopped") == str(server)
+        try:
+            return self.read("stopped") == str(server)
+        except (OSError, ValueError):
+            return False
 
     def kill_primary(self, server: int, started: int | None) -> None:
         """Kill the server with this pid and start time, and all its backends, which could otherwise keep writing.
@@ -258,17 +276,22 @@ class ReplicaLayout:
 
     def _kill_all(self, data: Path, server: int, started: int | None) -> None:
         deadline_s = time.monotonic() + KILL_TIMEOUT_S
-        while left := [pid for pid in data_directory.processes_in(data) if not _is_doomed(pid)]:
-            if started_at(server) != started and (self.data / "standby.signal").exists():
+        while left := [pid for pid in data_directory.processes_in(data) if self._needs_killing(pid)]:
+            if started_at(server) != started and self._is_standby():
                 return  # These belong to the next server, which starts only when no old process is left.
             if time.monotonic() > deadline_s:
                 raise ClusterError(STILL_RUNNING, f"processes of the database server cannot be killed: {left}")
             for pid in left:
-                try:
-                    os.kill(pid, signal.SIGKILL)
-                except ProcessLookupError:
-                    continue
+                signal_process(pid, self.user, signal.SIGKILL)
             time.sleep(0.002)
+
+    def _needs_killing(self, pid: int) -> bool:
+        return runs_as(pid, self.user) and not _is_doomed(pid)
+
+    def _is_standby(self) -> bool:
+        with suppress(OSError):
+            return (self.data / "standby.signal").exists()
+        return False
 
 
 def _is_doomed(pid: int) -> bool:

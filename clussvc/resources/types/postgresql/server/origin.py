@@ -10,11 +10,10 @@ from __future__ import annotations
 import hashlib
 import json
 import secrets
-import shutil
 from enum import Enum
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
@@ -55,7 +54,7 @@ def origin_of(layout: ReplicaLayout) -> Origin:
     earlier = _of_earlier_release(layout)
     if earlier is not None:
         return earlier
-    settings = read_settings(layout.data / "postgresql.conf", layout.data / AUTO_CONF)
+    settings = read_settings(layout.data / "postgresql.conf", layout.data / AUTO_CONF, user=layout.user)
     targeted = any(map(settings.get, STOP_TARGETS)) or settings.get("recovery_target_timeline", "latest") != "latest"
     return Origin.RESTORE if targeted and (layout.data / "standby.signal").exists() else Origin.FOREIGN
 
@@ -72,7 +71,7 @@ def settle_origin(layout: ReplicaLayout) -> Origin:
     return origin
 
 
-def record_origin(layout: ReplicaLayout, origin: Origin, data: Path | None = None) -> None:
+def record_origin(layout: ReplicaLayout, origin: Origin, data: GuardedPath | None = None) -> None:
     """Record the origin of the data, or of the directory ``data`` that is about to replace them."""
     token = _read(layout.data / TOKEN) if data is None and _recorded(layout) is not None else ""
     data = data or layout.data
@@ -80,7 +79,7 @@ def record_origin(layout: ReplicaLayout, origin: Origin, data: Path | None = Non
         token = secrets.token_hex(16)
         if not (data / TOKEN).parent.exists():
             (data / TOKEN).parent.mkdir(mode=0o700)
-            shutil.chown((data / TOKEN).parent, layout.user)
+            (data / TOKEN).parent.give_to(layout.user)
         layout.write(str((data / TOKEN).relative_to(layout.directory)), token, durable=True)
     inode = data.stat().st_ino
     record = {"origin": origin.value, "token": token, "inode": inode, "label": _label(data)}
@@ -112,7 +111,7 @@ def is_discarded(resource: Resource, layout: ReplicaLayout, what: str = "data") 
     return bool(code) and code == str(resource.properties.latest("Discard") or "").strip()
 
 
-def unlogged_tables(data: Path) -> int:
+def unlogged_tables(data: GuardedPath) -> int:
     """Count the unlogged tables, with their TOAST tables, that have pages. A start as a standby empties them."""
     forks = [*data.glob("base/*/*_init"), *data.glob("pg_tblspc/*/*/*/*_init")]
     tables = [fork.with_name(fork.name.removesuffix("_init")) for fork in forks if not fork.stat().st_size]
@@ -140,17 +139,17 @@ def _of_earlier_release(layout: ReplicaLayout) -> Origin | None:
         return None
     if layout.names_data("made"):
         return Origin.MADE
-    connection = read_settings(layout.data / AUTO_CONF).get("primary_conninfo", "")
+    connection = read_settings(layout.data / AUTO_CONF, user=layout.user).get("primary_conninfo", "")
     managed = (layout.directory / "settings.conf").exists() and str(layout.directory / "password") in connection
     return Origin.ADOPTED if managed or layout.names_data(STANDBY_MARK) else None
 
 
-def _label(data: Path) -> str:
+def _label(data: GuardedPath) -> str:
     text = _read(data / "backup_label")
     return hashlib.sha256(text.encode()).hexdigest() if text else ""
 
 
-def _read(path: Path) -> str:
+def _read(path: GuardedPath) -> str:
     try:
         return path.read_text(errors="replace")
     except (FileNotFoundError, NotADirectoryError):

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.probes import Activity
 from clussvc.resources.sdk.foreign_processes import is_foreign
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
 
 
-def find_server(directory: Path) -> str | Activity:
+def find_server(directory: GuardedPath) -> str | Activity:
     """Return the result of the probe. The cluster never stops or adopts such a server."""
-    pids = processes_in(directory) if directory.is_dir() else []
+    pids = processes_in(directory)
     # Backends overwrite their environment with their process title, so only the postmaster reliably has the variable
     # that marks a resource's processes.
     if pids and all(is_foreign(pid) or not Path(f"/proc/{pid}").exists() for pid in pids):

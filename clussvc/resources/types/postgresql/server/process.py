@@ -86,7 +86,7 @@ class ServerProcess:
         server = self.postmaster
         if server is None or server.ended is not None:
             return
-        end_unfinished_connections(self._layout.data, server.pid)
+        end_unfinished_connections(self._layout.data, server.pid, self._layout.user)
         if not only_archiver_remains(self._layout.data):
             return
         if self._quit_at_s is None:
@@ -214,7 +214,8 @@ class ServerProcess:
             if output:
                 with contextlib.suppress(OSError):
                     self.settings.start_failed(output)
-                output = self._with_reinit_advice(output)
+                with contextlib.suppress(OSError):
+                    output = self._with_reinit_advice(output)
             self._resource.failed(output or server.describe_end())
 
     def _with_reinit_advice(self, reason: str) -> str:

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
@@ -17,7 +18,7 @@ T = TypeVar("T")
 
 
 def wait_while_recovering(
-    resource: Resource, data: Path, question: Callable[[], T], problem: str, *, every_ms: int = 100
+    resource: Resource, data: GuardedPath, question: Callable[[], T], problem: str, *, every_ms: int = 100
 ) -> T:
     """Wait like ``wait_for``, but give up only after a whole pending timeout in which the recovery did not advance."""
     seen: set[tuple[str, int]] = set()
@@ -37,7 +38,7 @@ def describe_recovery(state: tuple[str, int] | None) -> str:
     return f"it is in crash recovery{segment and f' at WAL segment {segment}'}, and has written {written_mb} MB"
 
 
-def recovery_state(data: Path) -> tuple[str, int] | None:
+def recovery_state(data: GuardedPath) -> tuple[str, int] | None:
     """Return the segment being replayed and the MB that the last checkpoint has written, or None without a recovery."""
     segment, written = None, 0
     for pid in processes_in(data):

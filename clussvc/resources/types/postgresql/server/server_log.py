@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Final
 
 from clussvc import masking
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.type_info import PropertyInfo
@@ -37,9 +35,11 @@ class ServerLog:
     def __init__(self, resource: Resource) -> None:
         self._resource = resource
         self._path = ""
+        self._user = ""
 
     def start(self, argv: Sequence[str], user: str) -> Process:
         """Start the server as a process that is not essential. An unusable LogFile only causes a warning."""
+        self._user = user
         self._path = text_property(self._resource, "LogFile")
         if self._path and (problem := self._problem(user)):
             self._resource.raise_warning("log", f"LogFile cannot be written: {problem}. Give {user} access to it")
@@ -54,17 +54,17 @@ class ServerLog:
         if not self._path:
             return self._resource.last_output()
         try:
-            with open(os.open(self._path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as log:
+            with GuardedPath(self._path).open_chosen(self._user) as log:
                 return masking.read_tail(log, TAIL_BYTES).strip()
         except OSError:
             return ""
 
     def _problem(self, user: str) -> str:
-        directory = Path(self._path).parent
+        directory = GuardedPath(self._path).parent
         try:
             if not directory.exists():
                 directory.mkdir(mode=0o755)
-                shutil.chown(directory, user)
+                directory.give_to(user)
         except OSError as error:
             return str(error)
         done = self._resource.run(["sh", "-c", _APPEND, self._path, "true"], user=user)

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import os
-import stat
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.migration.config_import import RULE_FILES, read_file, without_settings
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.data_sets import links_in
 
 
-def stray_links(data: Path, disks: Sequence[Path]) -> Iterator[str]:
+def stray_links(data: GuardedPath, disks: Sequence[GuardedPath]) -> Iterator[str]:
     """Yield a problem for the WAL directory and each tablespace that is on none of the disks, although the data are."""
     for link, target in sorted(links_in(data).items()) if _is_on(data, disks) else ():
         if not _is_on(target, disks):
@@ -24,14 +23,16 @@ def stray_links(data: Path, disks: Sequence[Path]) -> Iterator[str]:
             )
 
 
-def local_rule_files(data: Path, disks: Sequence[Path]) -> dict[str, Path]:
+def local_rule_files(data: GuardedPath, disks: Sequence[GuardedPath], user: str) -> dict[str, GuardedPath]:
     """Return hba_file and ident_file if they name files of this node."""
-    settings = read_settings(data / "postgresql.conf", data / AUTO_CONF)
+    settings = read_settings(data / "postgresql.conf", data / AUTO_CONF, user=user)
     paths = {name: data / settings[name] for name in RULE_FILES if settings.get(name)}
     return {name: path for name, path in paths.items() if not _is_on(path, [data, *disks])}
 
 
-def use_copied_rule_files(data: Path, disks: Sequence[Path], *, is_first_start: bool) -> dict[str, Path]:
+def use_copied_rule_files(
+    data: GuardedPath, disks: Sequence[GuardedPath], user: str, *, is_first_start: bool
+) -> dict[str, GuardedPath]:
     """Return the settings that make a database which was copied from elsewhere use the rules that came with it.
 
     Such a database is recognised by an outdated data_directory. At the first start of a resource, its postgresql.conf
@@ -39,19 +40,19 @@ def use_copied_rule_files(data: Path, disks: Sequence[Path], *, is_first_start: 
     copies only where those are missing.
     """
     config = data / "postgresql.conf"
-    if Path(read_settings(config).get("data_directory", data)).resolve() == data.resolve():
+    if GuardedPath(read_settings(config, user=user).get("data_directory", data)).resolve() == data.resolve():
         return {}
     copies = {
         name: data / RULE_FILES[name]
-        for name, path in local_rule_files(data, disks).items()
+        for name, path in local_rule_files(data, disks, user).items()
         if (data / RULE_FILES[name]).is_file() and (is_first_start or not path.exists())
     }
     if copies and is_first_start and not config.is_symlink():
-        text = without_settings(read_file(config), [*copies, "data_directory", "external_pid_file"])
-        mode = stat.S_IMODE(config.stat().st_mode)
-        replace_file(config, os.fsencode(text), mode=mode, durable=True, owner=data.owner())
+        text = without_settings(read_file(config, user), [*copies, "data_directory", "external_pid_file"])
+        mode = config.stat().st_mode & 0o777
+        replace_file(config, os.fsencode(text), mode=mode, durable=True, owner=user)
     return copies
 
 
-def _is_on(path: Path, disks: Sequence[Path]) -> bool:
+def _is_on(path: GuardedPath, disks: Sequence[GuardedPath]) -> bool:
     return any(path.resolve().is_relative_to(disk.resolve()) for disk in disks)

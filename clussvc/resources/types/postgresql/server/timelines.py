@@ -10,9 +10,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.replicas import WalPosition
 
 PLACEHOLDER: Final = "# The cluster skipped this timeline number.\n"
@@ -81,7 +81,7 @@ def parse_history(text: str) -> dict[int, int]:
     return {int(entry[1]): int(entry[2], 16) << 32 | int(entry[3], 16) for entry in _ENTRY.finditer(text)}
 
 
-def read_history(data: Path, timeline: int) -> str:
+def read_history(data: GuardedPath, timeline: int) -> str:
     """Return the text of a history file; empty if there is none."""
     try:
         return (data / "pg_wal" / history_name(timeline)).read_text(errors="replace")
@@ -89,12 +89,12 @@ def read_history(data: Path, timeline: int) -> str:
         return ""
 
 
-def newest_timeline(data: Path) -> int:
+def newest_timeline(data: GuardedPath) -> int:
     """Return the highest timeline that has a real history file."""
     return next((each for each in reversed(_numbers(data)) if parse_history(read_history(data, each))), 1)
 
 
-def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Lineage:
+def lineage_at(data: GuardedPath, system: str, offset: int, segment_bytes: int) -> Lineage:
     """Return the lineage of a standby whose WAL ends at ``offset``.
 
     The timeline is taken from the WAL segment files, because a standby also fetches the history files of timelines that
@@ -110,7 +110,7 @@ def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Line
     return Lineage(end=WalPosition(system=system, timeline=0, offset=offset), ancestors={})
 
 
-def fill_gaps(data: Path, wanted: int, write: Callable[[str, str], None]) -> list[int]:
+def fill_gaps(data: GuardedPath, wanted: int, write: Callable[[str, str], None]) -> list[int]:
     """Give every timeline number below ``wanted`` a history file, so that the next promotion takes ``wanted``.
 
     A base backup has only the newest history file; the history of each ancestor is a prefix of that file. ``write``
@@ -125,7 +125,7 @@ def fill_gaps(data: Path, wanted: int, write: Callable[[str, str], None]) -> lis
     return list(range(newest + 1, wanted))
 
 
-def remove_unused_placeholders(data: Path) -> None:
+def remove_unused_placeholders(data: GuardedPath) -> None:
     """Remove the placeholders of a promotion that did not finish. A standby cannot start if one is the newest file."""
     newest = newest_timeline(data)
     for timeline in _numbers(data):
@@ -133,7 +133,7 @@ def remove_unused_placeholders(data: Path) -> None:
             (data / "pg_wal" / history_name(timeline)).unlink()
 
 
-def remove_diverged_histories(data: Path, control: Mapping[str, str]) -> list[int]:
+def remove_diverged_histories(data: GuardedPath, control: Mapping[str, str]) -> list[int]:
     """Remove the newest history files if they fork off before the stopped server's state, and return their timelines.
 
     A diverged standby fetches the primary's history file although it cannot follow that timeline, and PostgreSQL then
@@ -154,7 +154,7 @@ def remove_diverged_histories(data: Path, control: Mapping[str, str]) -> list[in
     return removed
 
 
-def remove_abandoned_segments(data: Path) -> None:
+def remove_abandoned_segments(data: GuardedPath) -> None:
     """After a rewind, remove the WAL segments of timelines that are not part of the primary's history.
 
     pg_rewind keeps the segments between the last common checkpoint and the fork, under the number of the abandoned
@@ -167,9 +167,9 @@ def remove_abandoned_segments(data: Path) -> None:
             path.unlink()
 
 
-def _timeline_of(segment: Path) -> int:
+def _timeline_of(segment: GuardedPath) -> int:
     return int(segment.name[:8], 16)
 
 
-def _numbers(data: Path) -> list[int]:
+def _numbers(data: GuardedPath) -> list[int]:
     return sorted(int(path.stem, 16) for path in (data / "pg_wal").glob(f"{'[0-9A-F]' * 8}.history"))
