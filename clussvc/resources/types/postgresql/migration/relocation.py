@@ -126,7 +126,8 @@ def _write_files(layout: ReplicaLayout, data: GuardedPath, files: Mapping[str, s
 
 def _inside(data: GuardedPath, name: str) -> GuardedPath:
     """Return a path of the journal, which the server's user can edit, after checking that it stays in the data."""
-    if not (data / name).parent.resolve().is_relative_to(data.parent.resolve() / data.name):
+    is_plain = not name.startswith("/") and ".." not in name.split("/")
+    if not is_plain or not (data / name).parent.resolve().is_relative_to(data.parent.resolve() / data.name):
         raise ClusterError(
             "data-unusable", f"{data / name} leads out of the data directory. Replace the link by a copy"
         )

@@ -1,0 +1,61 @@
+"""A real server whose user replaces its files by links to those of root."""
+
+# ruff: noqa: F811 -- fixtures are imported
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.monitor_messages import WarningChanged
+from clussvc.resources.types.postgresql.server.data_directory import processes_in
+from tests.adapters.resources.types.postgresql.test_replication import home  # noqa: F401
+from tests.adapters.resources.types.postgresql.test_safety import FAILED, ONLINE, Node, as_postgres, node  # noqa: F401
+from tests.adapters.resources.types.postgresql.test_shared_disk import driver, new_data, pytestmark  # noqa: F401
+
+
+@pytest.fixture
+def roots() -> Iterator[Path]:
+    directory = Path(tempfile.mkdtemp(prefix="clussvc-roots-"))
+    directory.chmod(0o755)
+    (directory / "key").touch(0o600)
+    (directory / "key").write_text("MARK\n")
+    yield directory
+    shutil.rmtree(directory)
+
+
+def test_a_folder_that_is_replaced_by_a_link_is_stopped_and_not_started_again(node: Node, roots: Path) -> None:
+    node.up()
+    folder = node.home.directory
+    moved = folder.with_name("moved")
+    as_postgres("mv", folder, moved)
+    as_postgres("ln", "-s", roots, folder)
+
+    node.stop(node.leader, node.copy)
+    report = node.start_copy()
+
+    assert not processes_in(moved / "data")
+    assert report.state is FAILED and f"{folder} is a symbolic link of the user postgres" in repr(report)
+    assert (roots.stat().st_uid, roots.stat().st_mode & 0o777, os.listdir(roots)) == (0, 0o755, ["key"])
+
+
+def test_configuration_files_are_read_with_the_rights_of_the_user(node: Node, roots: Path) -> None:
+    assert node.start_copy().state is ONLINE
+    data = node.home.data
+
+    as_postgres("ln", "-sf", roots / "key", data / "pg_hba.conf")
+    node.driver.wait(WarningChanged, lambda warning: "pg_hba.conf is a symbolic link" in warning.text)
+    as_postgres("ln", "-sf", roots / "key", data / "postgresql.auto.conf")
+    os.kill(node.home.postmaster_pid(), signal.SIGQUIT)
+    node.driver.wait_state(node.copy, FAILED)
+    report = node.start_copy()
+
+    assert report.state is FAILED and "postgresql.auto.conf is a symbolic link" in repr(report)
+    assert (data / "postgresql.auto.conf").is_symlink()
+    assert "MARK" not in repr(node.driver.reports) + node.home.read("access.conf")
