@@ -249,9 +249,11 @@ class GuardedPath(PosixPath):
 
     def iterdir(self) -> Iterator[Self]:  # type: ignore[override]
         """Return the entries of a directory."""
+        return (self / name for name in self._names())
+
+    def _names(self) -> list[str]:
         with self.pinned() as directory:
-            names = os.listdir(directory)
-        return (self / name for name in names)
+            return os.listdir(directory)
 
     def glob(self, pattern: str, **options: Any) -> Iterator[Self]:  # type: ignore[override]
         """Yield the paths that match a relative pattern. With the options of newer Pythons, the search is unguarded."""
@@ -274,7 +276,7 @@ class GuardedPath(PosixPath):
         if not set(pattern) & set("*?["):
             return [self / pattern] if (self / pattern).exists(follow_symlinks=False) else []
         try:
-            return [child for child in self.iterdir() if fnmatch.fnmatchcase(child.name, pattern)]
+            return [self / name for name in fnmatch.filter(self._names(), pattern)]
         except (FileNotFoundError, NotADirectoryError):
             return []
 
