@@ -76,7 +76,10 @@ def location_problem(user: str, location: GuardedPath) -> str:
     """Return why root may not use a tablespace or WAL location for the user, or an empty string."""
     try:
         location.require_controlled_by(user)
-        if location.is_dir() or not location.exists():
+        if not location.exists():
+            return ""
+        is_own = location.stat().st_uid == owner_ids(user, "")[0]
+        if location.is_dir() and (is_own or not contents(location, "", is_wal=True)):
             return ""
     except UnsafePathError:
         pass

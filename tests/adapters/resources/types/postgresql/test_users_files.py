@@ -147,6 +147,15 @@ def test_an_exchange_refuses_a_location_of_root_before_it_begins(top, layout, li
     assert layout.has_data
 
 
+def test_an_exchange_leaves_roots_files_in_the_users_directory_alone(top, layout):
+    (top / "home/mounted").mkdir()
+    (top / "home/mounted/file").touch()
+    as_user(layout.data, f"ln -s {top}/home/mounted pg_wal")
+
+    with pytest.raises(ClusterError, match="mounted is no directory of"):
+        data_sets.exchange(layout, use="", keep_as="kept")
+
+
 def test_a_forged_exchange_moves_nothing_into_roots_directory(top, layout):
     staged = top / "volume/.clussvc-new"
     staged.mkdir()
