@@ -122,7 +122,9 @@ def check(directory: GuardedPath, user: str) -> None:
         raise _unusable(
             f"there is no directory {directory} on this node: is its disk mounted? Initialize=1 creates a new database"
         )
-    if not version_of(directory):
+    version = directory / "PG_VERSION"
+    # With a wrong owner, which is reported below, the file may not be read.
+    if not version.exists() or not version.stat().st_size:
         remedy = (
             "set Initialize=1 to create a database" if is_empty(directory) else "name the directory that has PG_VERSION"
         )

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import (
     LogLevel,
     OpenResource,
@@ -325,14 +326,14 @@ def test_a_full_disk_is_reported_with_the_remedy(request: pytest.FixtureRequest,
         assert ResourceState.FAILED is report.state
         assert "free some space" in report.detail
 
-        assert "has only 0 MiB left" in space_shortage(disk / "data")
+        assert "has only 0 MiB left" in space_shortage(GuardedPath(disk, "data"))
 
         os.truncate(disk / "filling", (disk / "filling").stat().st_size - (10 << 20))
         assert ResourceState.ONLINE is driver.online(wanted, epoch=2).state, log_text(driver)
         driver.wait(WarningChanged, lambda each: each.key == "disk-space" and "% full" in each.text)
         (disk / "filling").unlink()
         driver.wait(WarningChanged, lambda each: each.key == "disk-space" and not each.text)
-        assert not space_shortage(disk / "data")
+        assert not space_shortage(GuardedPath(disk, "data"))
         stop(driver, wanted, epoch=2)
     finally:
         subprocess.run(["umount", "--lazy", disk], check=True)
