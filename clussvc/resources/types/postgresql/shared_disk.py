@@ -177,9 +177,7 @@ class PostgreSQL(ResourceType):
         problems, directory = check_running_server(values, trial), trial.path_on_disk(str(values["DataFolder"]))
         if directory is not None and not trial.changed:
             points = (each.properties.get("MountPoint") for each in trial.providers("Physical Disk"))
-            problems += shared_files.stray_links(
-                GuardedPath(directory), [GuardedPath(str(each)) for each in points if each]
-            )
+            problems += shared_files.stray_links(directory, [GuardedPath(str(each)) for each in points if each])
         return problems
 
     @classmethod

@@ -150,17 +150,14 @@ def check_access(rules: Sequence[str], layout: ReplicaLayout, programs: Path, tr
         done = trial.run(argv, user=layout.user, environment={"LC_ALL": "C"})
         if done.status:
             raise ClusterError(CANNOT_CHECK, f"Access was not checked: {data_directory.failure_reason(done.output)}")
-    errors = (line.split("\t") for line in GuardedPath(result).read_text().splitlines())
+    errors = (line.split("\t") for line in result.read_text().splitlines())
     return [f"rule {number} of Access is invalid: {error}. Write it as in pg_hba.conf" for number, error, _ in errors]
 
 
 def check_running_server(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]:
     """Return the problems of a server on a shared disk, which only the node that runs it can find."""
-    directory, changed = trial.path_on_disk(str(values["DataFolder"])), {name.casefold() for name in trial.changed}
-    if directory is None or not trial.online or changed & NEEDS_RESTART:
-        return []
-    data = GuardedPath(directory)
-    if not (data / "postmaster.pid").exists():
+    data, changed = trial.path_on_disk(str(values["DataFolder"])), {name.casefold() for name in trial.changed}
+    if data is None or not trial.online or not (data / "postmaster.pid").exists() or changed & NEEDS_RESTART:
         return []
     programs = data_directory.find_programs(str(values["ProgramFolder"]), data_directory.version_of(data))
 

@@ -43,7 +43,7 @@ def remark_on_shared_disk(values: Mapping[str, PropertyValue], trial: Trial) -> 
     """Report a new DataFolder without a database."""
     data = trial.path_on_disk(str(values["DataFolder"]))
     changed = trial.online and "datafolder" in map(str.casefold, trial.changed)
-    if changed and data is not None and (problem := _no_database(GuardedPath(data), trial)):
+    if changed and data is not None and (problem := _no_database(data, trial)):
         outcome = "creates an empty database there" if values.get("Initialize") else "fails"
         remedy = "Correct DataFolder, or move the data while the resource is offline"
         trial.remark(Remark.WARNING, f"{problem}. The data are not moved, so the next start {outcome}. {remedy}")
