@@ -13,10 +13,17 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.model.monitor_messages import WarningChanged
+from clussvc.model.monitor_messages import ResourceReported, TerminateResource, WarningChanged
 from clussvc.resources.types.postgresql.server.data_directory import processes_in
 from tests.adapters.resources.types.postgresql.test_replication import home  # noqa: F401
-from tests.adapters.resources.types.postgresql.test_safety import FAILED, ONLINE, Node, as_postgres, node  # noqa: F401
+from tests.adapters.resources.types.postgresql.test_safety import (  # noqa: F401
+    FAILED,
+    OFFLINE,
+    ONLINE,
+    Node,
+    as_postgres,
+    node,
+)
 from tests.adapters.resources.types.postgresql.test_shared_disk import driver, new_data, pytestmark  # noqa: F401
 
 
@@ -30,6 +37,14 @@ def roots() -> Iterator[Path]:
     shutil.rmtree(directory)
 
 
+def terminate(node: Node, resource) -> None:
+    node.driver.send(TerminateResource(resource=resource.resource, epoch=node.epoch))
+    node.driver.wait(
+        ResourceReported,
+        lambda report: report.resource == resource.resource and (report.state is OFFLINE or report.terminated),
+    )
+
+
 def test_a_folder_that_is_replaced_by_a_link_is_stopped_and_not_started_again(node: Node, roots: Path) -> None:
     node.up()
     folder = node.home.directory
@@ -37,10 +52,11 @@ def test_a_folder_that_is_replaced_by_a_link_is_stopped_and_not_started_again(no
     as_postgres("mv", folder, moved)
     as_postgres("ln", "-s", roots, folder)
 
-    node.stop(node.leader, node.copy)
+    terminate(node, node.leader)
+    assert not processes_in(moved / "data")
+    terminate(node, node.copy)
     report = node.start_copy()
 
-    assert not processes_in(moved / "data")
     assert report.state is FAILED and f"{folder} is a symbolic link of the user postgres" in repr(report)
     assert (roots.stat().st_uid, roots.stat().st_mode & 0o777, os.listdir(roots)) == (0, 0o755, ["key"])
 
@@ -54,6 +70,7 @@ def test_configuration_files_are_read_with_the_rights_of_the_user(node: Node, ro
     as_postgres("ln", "-sf", roots / "key", data / "postgresql.auto.conf")
     os.kill(node.home.postmaster_pid(), signal.SIGQUIT)
     node.driver.wait_state(node.copy, FAILED)
+    terminate(node, node.copy)
     report = node.start_copy()
 
     assert report.state is FAILED and "postgresql.auto.conf is a symbolic link" in repr(report)
