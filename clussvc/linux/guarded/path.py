@@ -231,9 +231,7 @@ class GuardedPath(PosixPath):
 
     def read_for(self, user: str) -> bytes:
         """Return the contents of a file that a user has named, provided that this user could read it."""
-        with walking(self, follow=True, chosen_by=owner_ids(user, "")[0]) as walk:
-            descriptor = _reopen(walk, os.O_RDONLY, private=False)
-        with open(descriptor, "rb") as file:
+        with self.open_chosen(user) as file:
             return self._load(file)
 
     def touch(self, mode: int = 0o666, exist_ok: bool = True, *, user: str = "") -> None:

@@ -19,7 +19,6 @@ from clussvc.resources.types.postgresql.server.conf_files import (
     quoted,
     read_settings,
 )
-from clussvc.resources.types.postgresql.server.user_access import read_as
 
 DEBIAN_ROOT: Final = GuardedPath("/etc/postgresql")
 RULE_FILES: Final = {"hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"}
@@ -49,7 +48,7 @@ def without_settings(text: str, names: Collection[str]) -> str:
 
 def read_file(path: GuardedPath, user: str) -> str:
     """Return a file that the user may read, in any encoding. ``os.fsencode`` gives the same bytes again."""
-    return os.fsdecode(read_as(path, user))
+    return os.fsdecode(path.read_for(user))
 
 
 class ImportedConfig:

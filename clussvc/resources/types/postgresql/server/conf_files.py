@@ -10,7 +10,6 @@ from typing import Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server.connection import literal
-from clussvc.resources.types.postgresql.server.user_access import read_as
 
 AUTO_CONF: Final = "postgresql.auto.conf"
 """The file that ALTER SYSTEM writes. It overrides all others."""
@@ -86,6 +85,6 @@ def _included_files(path: GuardedPath, *, is_directory: bool) -> list[GuardedPat
 
 def _read_included(path: GuardedPath, user: str) -> bytes:
     try:
-        return read_as(path, user)
+        return path.read_for(user)
     except (PermissionError, FileNotFoundError, IsADirectoryError):
         return b""

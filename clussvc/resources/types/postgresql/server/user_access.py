@@ -17,7 +17,6 @@ from typing import IO, Final
 
 from clussvc.linux.files import sync_directory
 from clussvc.linux.guarded import GuardedPath
-from clussvc.linux.guarded.path import READ_BYTES_MAX
 from clussvc.linux.process.run_as import owner_ids
 from clussvc.linux.syscalls import memfd_create, pidfd_open, pidfd_send_signal
 from clussvc.model.errors import ClusterError
@@ -51,12 +50,6 @@ def signal_process(pid: int, user: str, number: int) -> None:
                 pidfd_send_signal(pidfd, number)
         finally:
             os.close(pidfd)
-
-
-def read_as(path: GuardedPath, user: str) -> bytes:
-    """Return the contents of a file that the user may read. Raises OSError."""
-    with path.open_chosen(user) as file:
-        return b"".join(chunks_of(file, path.name, READ_BYTES_MAX))
 
 
 def chunks_of(file: IO[bytes], name: str, bytes_max: int) -> Iterator[bytes]:
