@@ -217,7 +217,7 @@ def later_value(type_name: str, key: str, value: object) -> str:
     """Describe a value of an NFS type that releases before 0.3.0 refuse; empty if there is none."""
     items = [str(each).strip() for each in (value if isinstance(value, tuple) else (value,))]
     if type_name in ("NFS Share", "Kernel NFS Share") and key == "access":
-        names = [each for each in items[::3] if not re.fullmatch(r"(?i)everyone|[\d.]*|.*[:/].*", each)]
+        names = [each for each in items[::3] if not re.fullmatch(r"(?i)everyone|[\d.]*|[^:/\n]*[:/].*", each)]
         return f"the client {names[0]!r}, which is not an address, a network or Everyone," if names else ""
     if type_name == "NFS Share" and key in ("sharename", "furthershares"):
         return "a share name with a slash" if any("/" in each.partition("=")[0] for each in items) else ""

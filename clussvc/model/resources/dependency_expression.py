@@ -22,7 +22,7 @@ def parse_expression(text: str) -> ProviderSets:
 
     ``and`` binds more tightly than ``or``. ``]]`` stands for a closing bracket inside a name.
     """
-    tokens = re.findall(r"\[(?:[^\]]|\]\])+\]|\w+|\S", text)[::-1]
+    tokens = _tokens(text)[::-1]
     found = _parse_or(tokens, 0) if tokens else []
     if tokens:
         raise _syntax_error(f"{tokens[-1][:40]!r} is not expected")
@@ -33,6 +33,15 @@ def format_expression(sets: Iterable[Iterable[str]]) -> str:
     """Format provider sets as an expression that :func:`parse_expression` accepts."""
     named = ([f"[{name.replace(']', ']]')}]" for name in each] for each in sets)
     return " or ".join(f"({' and '.join(each)})" if each[1:] else each[0] for each in named)
+
+
+def _tokens(text: str) -> list[str]:
+    tokens = []
+    for match in re.finditer(r"\[(?:[^\]]++|\]\])++\]|\w+|\S", text):
+        tokens.append(match[0])
+        if match[0] == "[":
+            break  # It is an error, and each further one would make the pattern scan the rest of the text.
+    return tokens
 
 
 def _parse_or(tokens: list[str], depth: int) -> ProviderSets:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.model.security.mask import MASK as MASK
 from clussvc.model.security.mask import SECRET_PROPERTIES as SECRET_PROPERTIES
 from clussvc.model.settings import FILE_LIST_BYTES_MAX
+from clussvc.model.user_input.scanning import matches_in_steps
 
 if TYPE_CHECKING:  # Every command imports this module, and the monitor's messages are slow to import.
     from clussvc.model.monitor_messages import PropertyValue
@@ -178,7 +179,7 @@ _cached_spans: Final = lru_cache(maxsize=1_024)(_merged_spans)
 def _spans(text: str, *, is_value: bool) -> Iterator[Span]:
     lower = text.encode("ascii", "replace").lower()  # Unlike str.lower, this keeps every position.
     for hints, pattern in _POSITIONAL:
-        for match in pattern.finditer(text) if any(map(lower.__contains__, hints)) else ():
+        for match in matches_in_steps(pattern, text) if any(map(lower.__contains__, hints)) else ():
             yield _span(match, match["name"], exact=text.startswith("@", match.end("secret")))
     windows = _windows(lower)
     for before, value in () if not windows else _NAMED if is_value else _NAMED[1:]:

@@ -70,9 +70,9 @@ def check_credential(text: str) -> None:
 
 def mail_sender(text: str) -> tuple[str, str]:
     """Return the display name and the address in NotifyMailFrom."""
-    named = re.fullmatch(r'(?:"([^"]*)"|([^<>"@]*))\s*<([^<>]*)>', text)
+    named = re.fullmatch(r'(?:"([^"]*)"\s*|([^<>"@]*))<([^<>]*)>', text)
     addresses = mail_recipients(named[3] if named else text)
-    if not text.isprintable() or len(addresses) != 1 or not re.fullmatch(r"[!-~]+@[!-~]+", addresses[0]):
+    if not text.isprintable() or len(addresses) != 1 or not re.fullmatch(r"[!-~][!-?A-~]*@[!-~]+", addresses[0]):
         raise ValueError("it must be one ASCII address, such as cluster@example.com or Payroll <cluster@example.com>")
     return (named[1] or named[2] or "").strip() if named else "", addresses[0]
 

@@ -14,11 +14,12 @@ from clussvc.model.user_input.spelling import closest_name
 
 WILDCARDS_MAX: Final = 4
 """A pattern with more wildcards than this is accepted unchecked, because matching it could take long."""
+PATTERN_LENGTH_MAX: Final = 200
 
 _FIRST_WORDS: Final = tuple(dict.fromkeys(name.partition(".")[0] for name in EVENTS))
 _SEVERITIES: Final = tuple(each.value for each in Severity)
 _ADDRESS: Final = re.compile(r"[\w.!#$%&'*+/=?^`{|}~-]+(@([\w-]+(\.[\w-]+)*|\[[\w.:]+\]))?")
-_NAMED: Final = re.compile(r'("[^"]*"|[^,;<>"@]*)\s*<([^<>]*)>')
+_NAMED: Final = re.compile(r'("[^"]*+"\s*+|(?<![^,;<>"@])[^,;<>"@]*+)<([^<>]*+)>')
 _HOST: Final = r"(?P<host>[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::(?P<port>[0-9]{1,5}))?"
 
 
@@ -34,6 +35,8 @@ def check_event_patterns(text: str) -> list[str]:
     """
     doubtful = []
     for pattern in event_patterns(text):
+        if len(pattern) > PATTERN_LENGTH_MAX:
+            raise ValueError(f"a pattern has more than {PATTERN_LENGTH_MAX} characters; separate patterns with commas")
         if re.fullmatch(r"[0-9*?\[\]!-]+", pattern) or _matches_some(pattern):
             continue
         starred = (f"{first}.*" for first in _FIRST_WORDS)

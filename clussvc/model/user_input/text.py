@@ -29,6 +29,8 @@ _INVISIBLE = frozenset("\u200b\u2060\ufeff\u00ad")
 """Invisible characters that are removed from names. Joiners are not among them, because some scripts need them."""
 _DIRECTIONS = frozenset("\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
 """Bidirectional control characters."""
+_NORMALIZED_LENGTH_MAX = 1_024
+"""A longer text is no valid name in any form, and the time to normalise it can grow with the square of its length."""
 _ESCAPE_SEQUENCE = r"\x1b(?:\[[0-?]{0,64}[ -/]?[@-~]|\][^\x07\x1b\n]{0,2048}(?:\x07|\x1b\\)|[()][0-~])"
 """Colours and cursor movements, window titles and links, and character sets."""
 
@@ -45,7 +47,9 @@ def read_text(data: bytes) -> str:
 
 def normalize_name(text: str) -> str:
     """Normalise a name for storage: NFC, ordinary spaces, no spaces at the ends and no invisible characters."""
-    text = "".join(char for char in unicodedata.normalize("NFC", text) if char not in _INVISIBLE)
+    if len(text) <= _NORMALIZED_LENGTH_MAX:
+        text = unicodedata.normalize("NFC", text)
+    text = "".join(char for char in text if char not in _INVISIBLE)
     return "".join(" " if unicodedata.category(char) == "Zs" else char for char in text).strip()
 
 

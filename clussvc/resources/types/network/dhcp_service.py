@@ -232,7 +232,7 @@ def _subnet_settings(values: Values) -> dict[str, Any]:
 
 
 def _scope(text: str) -> tuple[IPv4Network, dict[str, Any]]:
-    first, *args = re.sub(r"\s*([-=])\s*", r"\1", text).split()
+    first, *args = re.sub(r" ?([-=]) ?", r"\1", " ".join(text.split())).split()
     network, pools, options = IPv4Network(first), [], dict[str, list[str]]()
     for token in args:
         name, is_option, value = token.partition("=")

@@ -208,7 +208,7 @@ def _sql_value(session: Session, name: str, text: str) -> int | float | str:
     kind = session.value("SELECT variable_type FROM information_schema.system_variables WHERE variable_name = %s", name)
     if kind == "BOOLEAN":
         return int(is_on(text))
-    if kind == "DOUBLE" and re.fullmatch(r"\d*\.?\d+", text):
+    if kind == "DOUBLE" and re.fullmatch(r"(?:\d*\.)?\d+", text):
         return float(text)
     size = _SIZE.fullmatch(text)
     if size is None or kind == "VARCHAR":

@@ -156,7 +156,7 @@ def _rule(who: str, rights: Rights) -> Rule:
         return Rule(kind=Kind.EVERYONE, client="*", rights=rights)
     if "%" in who:
         raise ValueError(f"{who!r} names an interface; give the address or network alone")
-    if re.fullmatch(r"[\d.]+|.*[:/].*", who):
+    if re.fullmatch(r"[\d.]+|[^:/\n]*[:/].*", who):
         network = ipaddress.ip_network(who)
         return Rule(
             kind=Kind.ADDRESS if network.num_addresses == 1 else Kind.NETWORK, client=str(network), rights=rights

@@ -39,8 +39,8 @@ def samba_verdicts(change: Change) -> Iterator[Verdict]:
     yield from access_verdicts(change, smb_openings)
     yield from overlap_warnings(change)
     old = change.old.items("Settings") if change.old else ()
-    options = (re.match(r"(\w+:[^=]*?)\s*=", line) for line in change.new.items("Settings") if line not in old)
-    if names := ", ".join(option[1] for option in options if option):
+    options = (re.match(r"(\w+:[^=]*)=", line) for line in change.new.items("Settings") if line not in old)
+    if names := ", ".join(option[1].rstrip() for option in options if option):
         subject = f"Resource {change.new.name!r}"
         yield Verdict.note(f"{subject}: Samba cannot check {names}. Connect to a share to test the change.")
 
