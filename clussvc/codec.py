@@ -284,6 +284,13 @@ _DECODERS: Final[dict[type[Any], msgspec.msgpack.Decoder[Any]]] = {}
 
 def to_plain(value: object) -> Any:
     """Convert a value to JSON types: dicts with string keys, lists, strings, numbers, booleans and None."""
+    # Built-in containers may be large. Python code converts them, because msgspec would hold the GIL throughout.
+    if value is None or type(value) in (str, int, bool):
+        return value
+    if type(value) is list or type(value) is tuple:
+        return [to_plain(item) for item in value]
+    if type(value) is dict and set(map(type, value)) <= {str}:
+        return {key: to_plain(item) for key, item in value.items()}
     return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=encodable))
 
 

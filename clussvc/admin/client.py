@@ -32,6 +32,7 @@ from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX
 from clussvc.admin.wire import POLL_EVENTS_MAX as POLL_EVENTS_MAX
 from clussvc.api.requests import MODULES, Change, Query, R, Start, declaration_of
 from clussvc.api.requests import plain as plain_request
+from clussvc.api.support.sizes import check_request
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, outcome_unknown
@@ -504,6 +505,8 @@ class ClusterClient:
 
     def _invoke(self, object_: str, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         """Call a method, transferring the request or answer in chunks if it is too large for one message."""
+        if "upload" not in kwargs:
+            check_request(f"{object_}.{method}", args, kwargs)
         invoke = functools.partial(self._invoke_once, object_, method)
         try:
             answer = invoke(args, kwargs)

@@ -9,7 +9,8 @@ socket and a TLS port cannot coexist), and cache their TLS contexts indefinitely
 * the socket is wrapped in TLS before Pyro5 sees it, with a context that trusts only the cluster's authority;
 * every connection has its own Pyro5 daemon and handlers, which know the caller; nothing is shared or looked up;
 * each message header is checked before the body is read: only JSON is decoded, and compressed, oversized and one-way
-  messages are rejected (the last would start threads without limit).
+  messages are rejected (the last would start threads without limit);
+* large requests take turns (:mod:`clussvc.admin.admission`), and are decoded in steps that let the core run.
 
 Clients may be ours, or any Pyro5 proxy with the JSON serializer.
 
@@ -43,11 +44,15 @@ import Pyro5.serializers
 import Pyro5.server
 import Pyro5.socketutil
 
-from clussvc.admin.handlers.base import is_locked_out
+from clussvc.admin import chunking
+from clussvc.admin.admission import MEDIUM_BYTES_MAX, SMALL_BYTES_MAX, Admission, Lanes
+from clussvc.admin.handlers.base import Handler, is_locked_out
 from clussvc.admin.handlers.registry import HANDLERS, make_handlers
 from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, operators_gid
+from clussvc.admin.views import dto
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
+from clussvc.api.support import json_steps
 from clussvc.linux.connection_table import ConnectionTable, shut_down
 from clussvc.linux.net.freebind import listen_early
 from clussvc.model.errors import ClusterError
@@ -117,6 +122,7 @@ class AdminServer:
         self._unix_path = Path(unix_path)
         self._tls = tls
         self._listeners: list[_Listener] = []
+        self._lanes = Lanes()
 
     def start(self) -> None:
         """Start listening and serving in background threads.
@@ -203,11 +209,12 @@ class AdminServer:
         """Answer requests until the client disconnects, sends an invalid message, or is idle for too long."""
         if caller.role is not None and not slot.identify(caller.who):
             return
-        daemon = _ConnectionDaemon(self._access, caller, connected)
+        admission = Admission(self._lanes, caller.role)
+        daemon = _ConnectionDaemon(self._access, caller, connected, chunking.Transfers(admission))
         try:
             for name, handler in make_handlers(self._access, caller).items():
-                daemon.register(handler, name)
-            connection = _Connection(connected)
+                daemon.add(name, handler)
+            connection = _Connection(connected, admission)
             # An unauthorized caller gets a few refusals, and then has to free its slot.
             for _ in itertools.count() if caller.role is not None else range(REFUSALS_MAX):
                 daemon.answer(connection, slot)
@@ -354,12 +361,25 @@ class _Listener:
 class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
     """A connection that checks each message header before Pyro5 reads the body."""
 
-    def __init__(self, connected: socket.socket) -> None:
+    def __init__(self, connected: socket.socket, admission: Admission) -> None:
         super().__init__(connected)
+        self._admission = admission
         self._unread = b""
 
-    def next_type(self) -> int:
-        """Wait for the next message header, and return the message type.
+    def wait(self, limit_s: float) -> bool:
+        """Wait at most that long for the next message, and return whether it has begun or the client has left."""
+        usual_s = self.sock.gettimeout()
+        self.sock.settimeout(limit_s)
+        try:
+            self._unread = self._unread or self.sock.recv(_READ_AHEAD_BYTES)
+        except TimeoutError:
+            return False
+        finally:
+            self.sock.settimeout(usual_s)
+        return True
+
+    def next_header(self) -> Any:
+        """Wait for the next message header, and return it.
 
         Raises ProtocolError for a message that is not accepted.
         """
@@ -377,7 +397,22 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
             raise Pyro5.errors.ProtocolError(f"message flags {header.flags:#x} are not accepted")
         if header.data_size + header.annotations_size > MESSAGE_BYTES_MAX:
             raise Pyro5.errors.ProtocolError(f"a message of {header.data_size} bytes; {MESSAGE_BYTES_MAX} are allowed")
-        return int(header.type)
+        return header
+
+    def read_ahead(self, size: int) -> None:
+        """Receive the body of the next message."""
+        self._read_at_least(_HEADER_BYTES + size)
+
+    def skip(self, size: int) -> None:
+        """Discard the next message, whose body has that size."""
+        self.recv(_HEADER_BYTES)
+        for start in range(0, size, MEDIUM_BYTES_MAX):
+            self.recv(min(MEDIUM_BYTES_MAX, size - start))
+
+    def send(self, data: bytes) -> None:
+        """Send an answer. The request's turn ends first, so that no other waits for a slow client."""
+        self._admission.end_turn()
+        super().send(data)
 
     def _name_serializer(self, greeting: Any) -> None:
         """Refuse a proxy that does not use JSON, and name the setting to change. Its handshake is never decoded."""
@@ -402,8 +437,15 @@ class _PlainJson(Pyro5.serializers.JsonSerializer):  # type: ignore[misc]
     """Decodes calls as plain data. Pyro5 would build an object, even a proxy, from a mapping with a ``__class__``."""
 
     def loadsCall(self, data: bytes) -> tuple[Any, Any, Any, Any]:
-        call = json.loads(bytes(data))
+        call = json_steps.decode(bytes(data))
         return call["object"], call["method"], call["params"], call["kwargs"]
+
+    def loads(self, data: bytes) -> Any:
+        return json.loads(bytes(data))
+
+    def dumps(self, data: object) -> bytes:
+        """Encode an answer, unless its handler has done that."""
+        return bytes(data if isinstance(data, bytearray) else super().dumps(data))
 
 
 class DaemonInterface:
@@ -425,14 +467,26 @@ Pyro5.server.expose(DaemonInterface)
 class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
     """A Pyro5 daemon for one accepted connection."""
 
-    def __init__(self, access: ClusterAccess, caller: Caller, connected: socket.socket) -> None:
-        self._access, self._caller = access, caller
+    def __init__(
+        self, access: ClusterAccess, caller: Caller, connected: socket.socket, transfers: chunking.Transfers
+    ) -> None:
+        self._access, self._caller, self._transfers = access, caller, transfers
         super().__init__(connected_socket=connected, interface=DaemonInterface)
+
+    def add(self, name: str, handler: Handler) -> None:
+        """Serve an object."""
+        handler.transfers = self._transfers
+        self.register(handler, name)
+
+    def close(self) -> None:
+        """Free what the connection holds. The daemon itself is in reference cycles, and is freed only later."""
+        self._transfers.close()
+        super().close()
 
     def register_package(self, name: str) -> None:
         """Serve the object of a package, whose code is loaded only now. Raises ClusterError."""
         try:
-            self.register(HANDLERS[name](self._access, self._caller, HANDLERS), name)
+            self.add(name, HANDLERS[name](self._access, self._caller, HANDLERS))
         except KeyError:
             message = "the request was not understood: unknown object. Install its plug-in on that node."
             raise ClusterError("plugin-missing", message) from None
@@ -443,13 +497,39 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
 
     def answer(self, connection: _Connection, slot: _ConnectionSlot) -> None:
         """Read one message and answer it."""
-        if connection.next_type() == Pyro5.protocol.MSG_CONNECT:
+        if self._transfers.size_bytes and not connection.wait(chunking.PAUSE_S_MAX):
+            self._transfers.expire()
+        header = connection.next_header()
+        size = header.data_size + header.annotations_size
+        is_greeting = header.type == Pyro5.protocol.MSG_CONNECT
+        if size > SMALL_BYTES_MAX and is_greeting:
+            raise Pyro5.errors.ProtocolError(f"a handshake of {size} bytes; {SMALL_BYTES_MAX} are allowed")
+        if is_greeting:
             # Proxies that opened the connection themselves start with a handshake; our client does not.
             if not self._handshake(connection):
                 raise Pyro5.errors.ConnectionClosedError("refused")
         else:
-            with slot.busy():
-                self.handleRequest(connection)
+            try:
+                self._admit(connection, slot, header.seq, size)
+            finally:
+                self._transfers.admission.end_turn()
+                self._transfers.expire()
+
+    def _admit(self, connection: _Connection, slot: _ConnectionSlot, seq: int, size: int) -> None:
+        """Receive a request and handle it in its turn, or refuse it."""
+        admission = self._transfers.admission
+        with slot.busy():
+            try:
+                if size > SMALL_BYTES_MAX and self._caller.role is None:
+                    raise ClusterError("access-denied", f"{self._caller.who} may not administer this cluster.")
+                admission.reserve(self._transfers.size_bytes + size)
+                connection.read_ahead(size)
+                admission.take_turn(size)
+            except ClusterError as error:
+                connection.skip(size)
+                _send_refusal(connection, seq, error)
+                return
+            self.handleRequest(connection)
 
     def validateHandshake(self, conn: object, data: object) -> str:
         """Refuse an unauthorized caller. The message is sent to the client."""
@@ -459,7 +539,7 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
 
     def _sendExceptionResponse(
         self,
-        connection: object,
+        connection: _Connection,
         seq: int,
         serializer_id: int,
         exc_value: BaseException,
@@ -468,10 +548,19 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
         annotations: object = None,
     ) -> None:
         """Report an invalid request without revealing file names, source lines or variables."""
-        log.info("admin.request-refused: %s: %s", self._caller.who, exc_value)
+        log.info("admin.request-refused: %s: %.1000s", self._caller.who, exc_value)
+        if isinstance(exc_value, ClusterError) and exc_value.code == "too-large":
+            _send_refusal(connection, seq, exc_value)
+            return
         message = "the request was not understood: unknown object, method or arguments"
         plain = Pyro5.errors.PyroError(exc_value.message if isinstance(exc_value, ClusterError) else message)
         super()._sendExceptionResponse(connection, seq, SERIALIZER_ID, plain, [], flags, annotations)
+
+
+def _send_refusal(connection: _Connection, seq: int, error: ClusterError) -> None:
+    """Answer a request that no handler has seen."""
+    text = json.dumps({"report": dto.error_of(error)}).encode()
+    connection.send(Pyro5.protocol.SendingMessage(Pyro5.protocol.MSG_RESULT, 0, seq, SERIALIZER_ID, text).data)
 
 
 def _server_context(tls: TlsSettings) -> ssl.SSLContext:

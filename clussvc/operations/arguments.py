@@ -7,6 +7,8 @@ import zlib
 from typing import Any, Final
 
 from clussvc.api.requests import Plain, StartType
+from clussvc.api.support import json_steps
+from clussvc.model.errors import ClusterError
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.security.secrets import MASK
 from clussvc.operations.cluster import Failed
@@ -19,7 +21,9 @@ OMITTED: Final = "(too long to show)"
 
 def pack(arguments: Plain) -> bytes:
     """Compress the arguments."""
-    return zlib.compress(json.dumps(arguments).encode())
+    compressor = zlib.compressobj()
+    parts = [compressor.compress(piece) for piece in json_steps.pieces(arguments)]
+    return b"".join(parts) + compressor.flush()
 
 
 def pack_for_log(declared: StartType[Any], arguments: Plain) -> bytes:
@@ -31,7 +35,11 @@ def pack_for_log(declared: StartType[Any], arguments: Plain) -> bytes:
 
 def unpack(packed: bytes) -> Plain:
     """Invert :func:`pack`."""
-    arguments: Plain = json.loads(zlib.decompress(packed))
+    text = zlib.decompress(packed)
+    try:
+        arguments: Plain = json_steps.decode(text)
+    except (ClusterError, ValueError):
+        arguments = json.loads(text)  # An earlier release, with its higher limits, has started the operation.
     return arguments
 
 
@@ -41,7 +49,7 @@ def public(declared: StartType[Any], arguments: Plain) -> str:
     for name, value in arguments.items():
         if name in declared.secret:
             shown[name] = MASK
-        elif len(json.dumps(value)) > PUBLIC_LENGTH_MAX:
+        elif sum(map(len, json_steps.pieces(value))) > PUBLIC_LENGTH_MAX:
             shown[name] = OMITTED
         else:
             shown[name] = redactor.redact_nested(value)

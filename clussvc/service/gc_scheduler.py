@@ -20,6 +20,8 @@ NEVER: Final = 2**31 - 1
 IDLE_INTERVAL_MS: Final = 60_000
 BUSY_INTERVAL_MS: Final = 600_000
 """Interval between full collections if the core is never idle."""
+POSTPONED_INTERVAL_MS: Final = 3_600_000
+"""Interval while large requests are in progress. Their objects would make a collection last several leases."""
 
 
 class GcScheduler:
@@ -35,11 +37,12 @@ class GcScheduler:
         gc.set_threshold(YOUNG, YOUNG_ROUNDS, NEVER)
         self._collected_ms = now_ms
 
-    def collect_if_due(self, now_ms: int, *, idle: bool) -> bool:
+    def collect_if_due(self, now_ms: int, *, idle: bool, postponed: bool = False) -> bool:
         """Collect if it is time, and return whether it was. Call this after a turn; ``idle`` means that no events are
         waiting.
         """
-        if now_ms - self._collected_ms < (IDLE_INTERVAL_MS if idle else BUSY_INTERVAL_MS):
+        interval_ms = POSTPONED_INTERVAL_MS if postponed else IDLE_INTERVAL_MS if idle else BUSY_INTERVAL_MS
+        if now_ms - self._collected_ms < interval_ms:
             return False
         gc.collect()
         self._collected_ms = now_ms

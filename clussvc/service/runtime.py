@@ -19,6 +19,7 @@ from typing import Any
 import structlog
 
 from clussvc import codec
+from clussvc.admin.admission import LARGE_WORK
 from clussvc.configdb.store import DatabaseFull
 from clussvc.core.actions import Action, FenceSelf, LogRecord, Reply, StopService
 from clussvc.core.events import (
@@ -375,7 +376,8 @@ class Runtime:
                         self._turn(event, more=position < len(merged))
             if not self._unlogged:
                 self._between_turns()
-            gc_scheduler.collect_if_due(self._clock.now_ms(), idle=all(isinstance(event, Tick) for event in events))
+            idle = all(isinstance(event, Tick) for event in events)
+            gc_scheduler.collect_if_due(self._clock.now_ms(), idle=idle, postponed=bool(LARGE_WORK))
             events = self._next_events()
         self.secrets.core_thread = None
         self._log_some(len(self._unlogged))

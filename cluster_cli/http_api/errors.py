@@ -32,6 +32,7 @@ _STATUS_OF_CODE: Final = {
     "access-denied": 403,
     "too-large": 413,
     "request-id-reused": 422,
+    "too-many-requests": 429,
     "internal-error": 500,
     "cannot-connect": 503,
     "no-quorum": 503,

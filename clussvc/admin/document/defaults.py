@@ -46,7 +46,8 @@ def with_defaults(document: Plain, level: int) -> Plain:
     key = next((each for each in document if each.casefold() == OMITTED), None)
     if key is None:
         return document
-    meaning, rest = str(document[key]).casefold(), {name: each for name, each in document.items() if name != key}
+    meaning = document[key].casefold() if isinstance(document[key], str) else ""
+    rest = {name: each for name, each in document.items() if name != key}
     if meaning == "unchanged":
         return rest
     if meaning != "default":

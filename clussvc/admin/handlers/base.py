@@ -28,7 +28,7 @@ import logging
 import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Any, ClassVar, Concatenate, Final, ParamSpec, TypeVar, cast
+from typing import Any, ClassVar, Concatenate, Final, ParamSpec, Self, TypeVar, cast
 
 import Pyro5.server
 import structlog
@@ -50,8 +50,10 @@ from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.views import dto
 from clussvc.admin.views.requests import describe_request
 from clussvc.admin.views.stored_output import without_printed_secrets
+from clussvc.admin.wire import MESSAGE_BYTES_MAX
 from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryType, StartType
 from clussvc.api.support.signatures import argument_types
+from clussvc.api.support.sizes import check_arguments, check_request, is_long_poll
 from clussvc.codec import from_plain, to_plain
 from clussvc.diagnostics.validate.switchovers import switchover_notes
 from clussvc.global_update import updates
@@ -156,16 +158,16 @@ def _exposed(declared: Declaration) -> Callable[[Callable[..., Any]], Exposed]:
         assert is_start or signature == (declared.method, declared.function.__defaults__), declared.name
 
         @functools.wraps(method)
-        def call(self: Handler, *args: Any, **kwargs: Any) -> Plain:
-            if changes and self.in_batch:
+        def call(self: Handler, *args: Any, **kwargs: Any) -> Plain | bytearray:
+            if self.transfers is None:
                 return respond(self, *args, **kwargs)
-            return _with_chunking(self, functools.partial(respond, self), args, kwargs)
+            return _from_client(self, declared, functools.partial(respond, self), args, kwargs)
 
         def respond(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
             if "behalf" in kwargs:
                 of_session, tokens = self.access.console_sessions().caller_of, self.access.config().api_tokens
                 caller = on_behalf(self.caller, kwargs.pop("behalf"), of_session, tokens)
-                self = type(self)(self.access, caller, self.kinds)
+                self = self.on_behalf_of(caller)
             answer = _attempt(self, declared, method, args, dict(kwargs))
             if "report" in answer or (changes and answer["notes"]):
                 by_value = self.caller.role is Role.ADMINISTRATOR
@@ -205,6 +207,8 @@ def _attempt(
                 return {"ok": method(handler, request, arguments), "notes": []}
             if request in handler.config.recent:
                 return handler.answer(recent_refusal(handler.config, request))
+        if is_long_poll(arguments):
+            handler.end_turn()
         result = handler.invoke(lambda: method(handler, **arguments))
         if changes:
             return handler.answer(handler.execute(result, request))
@@ -220,21 +224,34 @@ def _attempt(
         return {"report": Report(code="internal-error", status=1, message=message).to_plain()}
 
 
-def _with_chunking(handler: Handler, respond: Callable[..., Plain], args: tuple[Any, ...], kwargs: Plain) -> Plain:
-    """Answer a call whose request or answer may be too large for one message; see :mod:`clussvc.admin.chunking`."""
+def _from_client(
+    handler: Handler, declared: Declaration, respond: Callable[..., Plain], args: tuple[Any, ...], kwargs: Plain
+) -> Plain | bytearray:
+    """Answer a call that came over a connection, within the size limits; see :mod:`clussvc.admin.chunking`."""
+    transfers = handler.transfers
+    assert transfers is not None
     try:
         if "download" in kwargs:
-            return handler.transfers.download(kwargs["download"])
+            return transfers.download(kwargs["download"])
         if "upload" in kwargs:
-            handler.require(Role.ADMINISTRATOR)
-            return handler.transfers.upload(kwargs["upload"])
+            _require_uploader(handler)
+            return transfers.upload(kwargs["upload"])
         if "uploaded" in kwargs:
-            args, kwargs = handler.transfers.uploaded()
+            args, kwargs = transfers.uploaded()
+        check_request(declared.name, args, kwargs)
+        return transfers.fit(respond(*args, **kwargs))
     except Refused as refused:
         return {"report": refused.report.to_plain()}
     except ClusterError as error:
         return {"report": dto.error_of(error)}
-    return handler.transfers.fit(respond(*args, **kwargs))
+
+
+def _require_uploader(handler: Handler) -> None:
+    if handler.caller.role is not None and handler.caller.role < Role.ADMINISTRATOR:
+        template = "A request of more than {limit} MiB needs the role administrator. Split it, or use that role."
+        message = Message(template, limit=MESSAGE_BYTES_MAX >> 20)
+        raise Refused(Report(code="access-denied", status=5, message=message))
+    handler.require(Role.ADMINISTRATOR)
 
 
 def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Plain) -> None:
@@ -249,7 +266,7 @@ _signature_of = functools.cache(inspect.signature)
 
 
 def checked_arguments(declared: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, Any]:
-    """Return the arguments by name, each converted to the type that the method declares."""
+    """Return the arguments by name, each converted to the declared type. Raises Refused or ClusterError."""
     try:
         bound = _signature_of(declared.function).bind(*args, **kwargs)
     except TypeError as problem:
@@ -260,6 +277,7 @@ def checked_arguments(declared: Declaration, args: tuple[Any, ...], kwargs: dict
     hints = argument_types(declared)
     checked = {}
     bound.apply_defaults()  # A retry may spell out a default, and is still the same request.
+    check_arguments(declared.name, bound.arguments)
     for name, value in bound.arguments.items():
         try:
             checked[name] = from_plain(hints[name], value)
@@ -289,7 +307,8 @@ class Handler:
         self.access = access
         self.caller = caller
         self.kinds = kinds
-        self.transfers = Transfers()
+        self.transfers: Transfers | None = None
+        """Those of the connection. None if the calls come from within the service."""
         self.notes: list[str] = []
         """Notes about the current change, which are sent with its answer."""
         self.reason = ""
@@ -306,6 +325,19 @@ class Handler:
         """The configuration as this node has applied it."""
         config = self.access.config()
         return without_printed_secrets(config, self.access.redactor()) if self._redacts_output else config
+
+    def on_behalf_of(self, caller: Caller) -> Self:
+        """Return a handler of the current request for another caller. Raises ClusterError if the node is busy."""
+        handler = type(self)(self.access, caller, self.kinds)
+        handler.transfers = self.transfers
+        if self.transfers is not None:
+            self.transfers.admission.act_for(caller.role)
+        return handler
+
+    def end_turn(self) -> None:
+        """Let other large requests begin, because this one only waits from now on."""
+        if self.transfers is not None:
+            self.transfers.admission.end_turn()
 
     def invoke(self, method: Callable[[], R]) -> R:
         """Run the method that handles a query or a change."""
@@ -446,6 +478,7 @@ class Handler:
                 self.notes += problem_notes(self.access, config, with_changed_values(config, proposed))
         if refusal is not None:
             return refusal
+        self.end_turn()
         return self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)
 
     def change_method(self, access: ClusterAccess, object_: str, method: str) -> Any:

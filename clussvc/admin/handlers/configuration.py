@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -26,6 +24,7 @@ from clussvc.admin.restore.undoable_operations import spans
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import Change, Plain, encoded, plain
+from clussvc.api.support import json_steps
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.undo_marks import undo_cause
 from clussvc.global_update.updates import AssignGroup, RecordUndo, Update
@@ -351,4 +350,4 @@ def _split(config: Config, changes: list[Change]) -> tuple[list[Change], list[Ch
 
 
 def _digest(changes: list[Change]) -> str:
-    return hashlib.sha256(json.dumps(plain(changes), sort_keys=True).encode()).hexdigest()
+    return json_steps.digest(plain(changes))

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, cast
 
 from clussvc import api
-from clussvc.admin import chunking
+from clussvc.admin.admission import LARGE_WORK
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Change, Query, R, StartType, plain
 from clussvc.global_update.apply.operations import lock_refusal
@@ -33,6 +33,8 @@ log = logging.getLogger(__name__)
 
 _UNDECIDED = (SUPERSEDED, "no-quorum", "outcome-unknown")
 """Refusals that say nothing about the change itself. The step is run again, by whoever claims the operation next."""
+_LARGE_PACKED_BYTES = 16 << 10
+"""The compressed size above which the arguments of an operation count as a large input."""
 _JOB_REQUESTS = (api.resource.start_job.name, api.resource.job.name)
 
 
@@ -91,7 +93,6 @@ class HandlerConnection:
             handler = self._handlers[request.object](self._access, caller, self._handlers)
             method = getattr(handler, request.method)
             answer = method(*plain(args), **plain(kwargs))
-            answer = chunking.completed(lambda args, kwargs: method(*args, **kwargs), answer)
         if "report" in answer:
             report = Report.from_plain(answer["report"])
             raise Failed(report.status, report.message, report.code)
@@ -129,7 +130,12 @@ class ServiceDriver(HandlerConnection):
             except ClusterError as error:
                 raise Failed(1, error.message, error.code) from error
 
-        run_to_end(self, lambda: log.exception("operation.defect in %s", self._operation.kind), guarded)
+        if len(self._operation.packed_arguments) > _LARGE_PACKED_BYTES:
+            LARGE_WORK.add(self)
+        try:
+            run_to_end(self, lambda: log.exception("operation.defect in %s", self._operation.kind), guarded)
+        finally:
+            LARGE_WORK.discard(self)
 
     def record(self) -> Operation:
         """Return the current record. Raises Interrupted."""

@@ -147,15 +147,6 @@ def test_a_message_that_is_too_large_is_not_read(place: AdminFixture, raw: socke
         assert client.call("Cluster", "status")
 
 
-def test_the_client_refuses_a_command_that_is_too_large(place: AdminFixture, local: ClusterClient, monkeypatch) -> None:
-    monkeypatch.setattr("clussvc.admin.chunking.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
-    before = place.access.config()
-    with pytest.raises(ClusterError, match="too large") as problem:
-        local.change("Group", "create", "x" * MESSAGE_BYTES_MAX)
-    assert "too-large" == problem.value.code
-    assert before is place.access.config()
-
-
 @pytest.mark.parametrize("serializer", [1, 2, 4, 9])
 def test_only_json_is_decoded(place: AdminFixture, raw: socket.socket, serializer: int) -> None:
     raw.sendall(message(b"\x00" * 50, serializer=serializer))
@@ -195,7 +186,7 @@ def test_garbage_closes_only_its_own_connection(place: AdminFixture, raw: socket
         call("Group", "__getattr__", "access"),
         call("Pyro.Daemon", "shutdown"),
         b"not json at all",
-        b"[" * 100_000,
+        b"[1," * 10 + b" " * 100_000,
         json.dumps({"object": "Cluster"}).encode(),
     ],
 )

@@ -29,6 +29,7 @@ print([scheduler.collect_if_due(at, idle=idle) for at, idle in (
     (IDLE_INTERVAL_MS - 1, True), (IDLE_INTERVAL_MS, False), (IDLE_INTERVAL_MS, True),
     (BUSY_INTERVAL_MS, False), (IDLE_INTERVAL_MS + BUSY_INTERVAL_MS, False))])
 print(full)
+print([scheduler.collect_if_due(at, idle=True, postponed=True) for at in (3_000_000, 5_000_000)])
 """
 
 
@@ -36,5 +37,5 @@ def test_full_collections_wait_for_idle_time() -> None:
     """Runs in a separate process, since it changes the interpreter's GC settings."""
     done = subprocess.run([sys.executable, "-c", CODE], capture_output=True, text=True, check=True)
 
-    assert done.stdout.split("\n")[:3] == ["True 0", "[False, False, True, False, True]", "2"]
+    assert done.stdout.split("\n")[:4] == ["True 0", "[False, False, True, False, True]", "2", "[False, True]"]
     assert gc.isenabled()

@@ -9,12 +9,11 @@ This deduplication makes changes idempotent: a client retry takes effect exactly
 
 from __future__ import annotations
 
-import hashlib
-import json
 import threading
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc.api.support import json_steps
 from clussvc.codec import to_plain
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
@@ -66,8 +65,8 @@ def bind_request(config: Config, request: RequestId, method: str, arguments: Map
     """Return the id for the Raft log, or a refusal if the client's id was used for another change."""
     if config.level < 2 or request in config.recent:
         return request
-    text = json.dumps([request, method, to_plain(dict(arguments))], sort_keys=True)
-    bound = RequestId(f"{request}{_SEPARATOR}{hashlib.sha256(text.encode()).hexdigest()[:12]}")
+    digest = json_steps.digest([request, method, to_plain(dict(arguments))])
+    bound = RequestId(f"{request}{_SEPARATOR}{digest[:12]}")
     if bound in config.recent or find_request(config, request) is None:
         return bound
     return Report.of(
