@@ -9,23 +9,25 @@ from __future__ import annotations
 import os
 import re
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
 import yaml
 
+from clussvc.api.support.sizes import REQUEST, check_document, require_size, too_large
 from clussvc.linux.files import replace_file
+from clussvc.model.errors import ClusterError
 from clussvc.model.user_input import units
 from clussvc.model.user_input.config_files import SOURCE
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.text import read_text
+from cluster_cli.inputs import yaml_size
 from cluster_cli.inputs.local_files import read_source
 from cluster_cli.session import CommandFailed
 
-BYTES_MAX: Final = 512 * 1024 * 1024
-"""Size limit of a file: twice the largest configuration that a cluster can hold."""
-VALUES_MAX: Final = 500_000
-"""Limit on the values after YAML aliases are expanded. For a longer file, the limit is its number of characters."""
+BYTES_MAX: Final = 256 << 20
+"""Size limit of a file. With its indentation, YAML can be much longer than the request that it becomes."""
 _FENCED: Final = re.compile(r"\s*```[^\n]*\n(?P<yaml>.*\n)```\s*", re.DOTALL)
 _ODD_SPACE: Final = re.compile(r"^[ -]*[\u00a0\u2007\u202f]|^[^:#'\"]*:[\u00a0\u2007\u202f]")
 _NO_BREAK: Final = "it has a no-break space, as text copied from a web page does; type an ordinary space"
@@ -95,30 +97,45 @@ def read(name: str) -> dict[str, Any]:
     try:
         data = sys.stdin.buffer.read(BYTES_MAX + 1) if name == "-" else _content(Path(name))
         if len(data) > BYTES_MAX:
-            raise ValueError(f"it is larger than {BYTES_MAX // 1024 // 1024} MiB")
+            raise ValueError(f"it is larger than {BYTES_MAX >> 20} MiB; split it into several files")
         document = parse_yaml(read_text(data))
         _read_sources(document, Path(name).parent)
+        require_size(yaml_size.SUBJECT, document)
+        check_document(document)
         return document
+    except ClusterError as problem:
+        raise CommandFailed(13, f"{name} cannot be used: {problem.message}", "bad-document") from problem
     except OSError as problem:
         raise CommandFailed(2, f"{name} cannot be read: {problem.strerror or problem}.", "no-file") from problem
     except ValueError as problem:
         raise CommandFailed(13, f"{name} cannot be used: {problem}.", "bad-document") from problem
 
 
-def _read_sources(entries: dict[str, Any], directory: Path, parent: str = "") -> None:
-    """Replace the source of each configuration file with the content of that local file. Raises ValueError."""
+def _read_sources(document: dict[str, Any], directory: Path) -> None:
+    """Replace the source of each configuration file with the content of that local file.
+
+    Raises ValueError or ClusterError(``too-large``).
+    """
+    characters = 0
+    for name, file in _files(document):
+        keys = {key.casefold(): key for key in file}
+        if SOURCE in keys and "content" in keys:
+            raise ValueError(f"a file in {name} has both content and a {SOURCE}; remove one of them")
+        if SOURCE in keys:
+            file["content"] = read_source(directory / os.path.expanduser(str(file.pop(keys[SOURCE]))))
+            characters += len(file["content"])
+        if characters > REQUEST.characters:
+            raise too_large(yaml_size.SUBJECT, "characters", REQUEST.characters)
+
+
+def _files(entries: dict[str, Any], parent: str = "") -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the entry of each configuration file, with the name of its property."""
     for name, value in entries.items():
-        if parent != "parameters" or name.casefold() not in FILE_LISTS:
-            if isinstance(value, dict):
-                _read_sources(value, directory, name.casefold())
-            continue
-        files = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
-        for file in (file for file in files if isinstance(file, dict)):
-            keys = {key.casefold(): key for key in file}
-            if SOURCE in keys and "content" in keys:
-                raise ValueError(f"a file in {name} has both content and a {SOURCE}; remove one of them")
-            if SOURCE in keys:
-                file["content"] = read_source(directory / os.path.expanduser(str(file.pop(keys[SOURCE]))))
+        if parent == "parameters" and name.casefold() in FILE_LISTS:
+            files = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+            yield from ((name, file) for file in files if isinstance(file, dict))
+        elif isinstance(value, dict):
+            yield from _files(value, name.casefold())
 
 
 def _content(path: Path) -> bytes:
@@ -156,7 +173,10 @@ def parse_yaml(text: str) -> dict[str, Any]:
     if separator and all(line.lstrip()[:1] in ("", "#") for line in tail.splitlines()):
         text = head + "\n"
     try:
+        yaml_size.check_events(yaml.parse(text, Loader=_LOADER))
         node = yaml.compose(text, Loader=_LOADER)
+    except ClusterError as problem:
+        raise ValueError(problem.message.removesuffix(".")) from None
     except yaml.MarkedYAMLError as problem:
         raise ValueError(_describe_error(problem, text.splitlines())) from None
     except (yaml.YAMLError, RecursionError) as problem:
@@ -165,9 +185,8 @@ def parse_yaml(text: str) -> dict[str, Any]:
         raise ValueError(
             _odd_space(text.splitlines(), 0) or "it has no sections; 'cluster config export' shows the format"
         )
-    reader = _Reader(max(VALUES_MAX, len(text)))
     try:
-        found = reader.value(node)
+        found = _Reader().value(node)
     except RecursionError:
         raise ValueError("it refers to itself, or is nested too deeply") from None
     assert isinstance(found, dict)
@@ -201,20 +220,13 @@ def _odd_space(lines: list[str], first: int) -> str:
 
 
 class _Reader:
-    """Converts YAML nodes to plain values, within size limits."""
-
-    def __init__(self, values_max: int) -> None:
-        self._values_max = self._left = values_max
-        self._characters = 0
+    """Converts YAML nodes to plain values."""
 
     def value(self, node: yaml.Node, *, literal: bool = False, of_objects: bool = False) -> Any:
         """Return a mapping, a list, a string, an integer or None.
 
         ``literal`` is for what a program receives: every value is the text as typed, and the case of names counts.
         """
-        self._left -= 1
-        if self._left < 0:
-            raise ValueError(f"it has more than {self._values_max} values")
         line = node.start_mark.line + 1
         if str(node.tag).removeprefix("tag:yaml.org,2002:") not in _TAGS:
             raise ValueError(f"line {line}: YAML reads a value that starts with '!' as a tag; put the value in quotes")
@@ -231,9 +243,6 @@ class _Reader:
             return ["" if each is None else str(each) for each in items]
         assert isinstance(node, yaml.ScalarNode)
         text = str(node.value)
-        self._characters += len(text)
-        if self._characters > BYTES_MAX:
-            raise ValueError(f"its values are larger than {BYTES_MAX // 1024 // 1024} MiB")
         if node.style in _QUOTED:
             return text
         # A no-break space after the colon makes YAML read a key and its value as one value. The export quotes real

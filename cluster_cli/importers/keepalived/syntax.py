@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.user_input.text import read_text
+from cluster_cli.importers.expansion import Expansion
 from cluster_cli.session import CommandFailed
 
 FILES_MAX: Final = 1_000
@@ -109,6 +110,7 @@ class Reader:
         self._node = node
         self._parameters = {"_INSTANCE": node}
         self._files = self._lines_read = 0
+        self._expansion = Expansion("parameters and included files")
 
     def survey(self, text: str, path: Path | None) -> str:
         """Collect the conditions, and return the unconditional ``router_id``."""
@@ -164,7 +166,9 @@ class Reader:
         elif found := re.match(r"\$(\w+)=", line):
             self._parameters[found[1]] = line[found.end() :].strip()
         elif found := next((one for one in _PARAMETER.finditer(line) if (one[1] or one[2]) in self._parameters), None):
-            replaced = line[: found.start()] + self._parameters[found[1] or found[2]] + line[found.end() :]
+            value = self._parameters[found[1] or found[2]]
+            self._expansion.add(len(value))
+            replaced = line[: found.start()] + value + line[found.end() :]
             for each in replaced.split("\n"):
                 yield from self._expand(each.strip(), where, depth + 1)
         elif line:
@@ -189,6 +193,7 @@ class Reader:
                 text = read_text(path.read_bytes())
             except (OSError, ValueError) as error:
                 raise refusal(where, f"{path} cannot be read: {getattr(error, 'strerror', error)}") from error
+            self._expansion.add(len(text))
             yield from self._lines(text, path, parents)
 
 

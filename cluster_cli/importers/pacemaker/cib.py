@@ -9,6 +9,7 @@ from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
 from clussvc.model.user_input.pacemaker_durations import duration_ms
+from cluster_cli.importers.expansion import Expansion
 from cluster_cli.importers.pacemaker.tracking import TrackedElement, Values, tracked
 from cluster_cli.session import CommandFailed
 
@@ -30,7 +31,12 @@ class Cib:
             each.attrib.get("id"): each for each in self.root.iter() if not each.tag.endswith(("_ref", "node"))
         }
         self._copies = 0
+        self._expansion = Expansion("id-ref attributes and templates")
         self._resolve_references(root, 0)
+        for primitive in resources.iter("primitive"):
+            template = self.named(primitive.attrib.get("template"))
+            for element in () if template is None else template.iter():
+                self._count(element)
         self.nodes = [each.attrib.get("uname", "") for each in self.root.iterfind("nodes/node")]
         """The nodes of the Pacemaker cluster, spelled as in the file."""
         self.properties = self.values(self.root.find("crm_config"), "cluster_property_set")
@@ -42,6 +48,7 @@ class Cib:
             raise CommandFailed(87, reason, "bad-argument")
         target = self.named(element.attrib.get("id-ref"))
         if target is not None and target.tag == element.tag:
+            self._count(target)
             element.extend([self._copy(each, depth) for each in target])
             del element.attrib["id-ref"]
             element.attrib = target.attrib | element.attrib
@@ -50,9 +57,14 @@ class Cib:
 
     def _copy(self, element: Element, depth: int) -> Element:
         self._copies += 1
+        self._count(element)
         copy = TrackedElement(element.tag, element.attrib)
         copy.extend([self._copy(each, depth + 1) for each in element if depth <= DEPTH_MAX])
         return copy
+
+    def _count(self, element: Element) -> None:
+        """Count another use of an element, without its children."""
+        self._expansion.add(len(element.tag) + sum(len(name) + len(value) for name, value in element.attrib.items()))
 
     def named(self, name: str | None) -> Element | None:
         """Return the element with that id."""
@@ -90,6 +102,8 @@ def read_cib(text: str) -> Cib:
     try:
         if "<!ENTITY" in text:
             raise ValueError("it defines entities")
+        if "<!ATTLIST" in text:
+            raise ValueError("it defines default attributes")
         parser = ElementTree.XMLParser(target=ElementTree.TreeBuilder(TrackedElement))  # noqa: S314
         root = ElementTree.fromstring(text, parser)  # noqa: S314 -- without entities it is harmless
     except (ElementTree.ParseError, ValueError) as error:

@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from cluster_cli.importers.expansion import Expansion
 from cluster_cli.importers.file_servers.findings import Findings, Untranslatable
 from cluster_cli.importers.file_servers.samba import parameters
 from cluster_cli.importers.file_servers.sources import Place, Source, read_source
@@ -102,11 +103,16 @@ def _statements(source: Source) -> Iterator[tuple[Place, str]]:
         yield start, text
 
 
+def _length(settings: dict[str, Setting]) -> int:
+    return sum(len(name) + len(setting.value) for name, setting in settings.items())
+
+
 class _Reader:
     def __init__(self, main: Source, findings: Findings) -> None:
         self.server = Section(name="global", where=Place(file=main.name, line=1))
         self.shares: dict[str, Section] = {}
         self._main, self._findings, self._current, self._included = main, findings, self.server, 0
+        self._expansion = Expansion("included files, defaults and copies of shares")
 
     def read(self, source: Source, parents: tuple[Path, ...]) -> None:
         for where, text in _statements(source):
@@ -136,6 +142,7 @@ class _Reader:
             self._current = self.server
             return
         defaults = {each: one for each, one in self.server.settings.items() if parameters.is_for_shares(each)}
+        self._expansion.add(_length(defaults))
         share = self.shares.setdefault(name.lower(), Section(name=name, where=where, settings=defaults))
         for option in [each for each in share.settings if ":" in each]:
             lost = share.settings.pop(option)
@@ -184,8 +191,9 @@ class _Reader:
         else:
             kept = {each: one for each, one in share.settings.items() if each in share.own or ":" in each}
             options = {each: one for each, one in original.settings.items() if ":" in each}
+            self._expansion.add(_length(original.settings) + len(original.errors))
             share.settings = original.settings | kept | options
-            share.errors += original.errors
+            share.errors = list(dict.fromkeys(share.errors + original.errors))
 
     def _include(self, where: Place, name: str, parents: tuple[Path, ...]) -> None:
         if name.lower() == "registry":
@@ -209,6 +217,7 @@ class _Reader:
             problem = f"the included file {path} cannot be read ({getattr(error, 'strerror', error)})"
             self._fail(self.server, where, f"{problem}; copy it there, or remove the line")
             return
+        self._expansion.add(len(included.text))
         self._findings.note(where, f"the included file was read from {path}")
         self.read(included, (*parents, path))
 

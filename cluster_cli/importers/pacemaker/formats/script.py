@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from cluster_cli.importers.expansion import Expansion
 from cluster_cli.importers.pacemaker.formats.crm import KEYWORDS
 
 VARIABLE_LENGTH_MAX: Final = 1024
@@ -69,6 +70,7 @@ class Script:
         self._text = text
         self._position, self._line = 0, 1
         self._variables: dict[str, str] = {}
+        self._expanded = Expansion("variables")
         self._problem = ""
         self._depth = 0
         self._delimiter = ""
@@ -145,7 +147,9 @@ class Script:
             return found[1].strip("\n")
         if (name := found[2] or found[3]) not in self._variables:
             self._problem = "it uses the output of a command, or a variable that has no literal value in the file"
-        return self._variables.get(name, "")
+        value = self._variables.get(name, "")
+        self._expanded.add(len(value))
+        return value
 
     def _shell_command(self, words: list[str]) -> list[str]:
         """Interpret what belongs to the shell, and return the command that remains, if any."""

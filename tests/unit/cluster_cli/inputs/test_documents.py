@@ -88,3 +88,38 @@ def test_a_byte_order_mark_selects_the_encoding(tmp_path: Path, encoding: str) -
     path = tmp_path / "file.yaml"
     path.write_bytes("groups:\r\n  Büro: {}\r\n".encode(encoding))
     assert documents.read(str(path)) == {"groups": {"Büro": {}}}
+
+
+@pytest.mark.parametrize(
+    ("anchored", "problem"),
+    [
+        ("v" * 100_000, "100,663,296 characters"),
+        (f"{{? '{'k' * 100_000}' : 1}}", "100,663,296 characters"),
+        (f"{{<<: {{? '{'k' * 100_000}' : 1}}}}", "100,663,296 characters"),
+        (str(dict.fromkeys(range(500), 1)), "475,000 keys"),
+        (str([1] * 1_000), "1,250,000 values"),
+        (str([[]] * 500), "275,000 lists and mappings"),
+        ("[" * 100 + "]" * 100, "64 levels"),
+    ],
+    ids=range(7),
+)
+def test_everything_that_aliases_expand_is_counted_before_it_is_built(monkeypatch, anchored, problem):
+    monkeypatch.delattr(documents.yaml, "compose")
+    text = f"x-0: &a {anchored}\ngroups:\n" + "".join(f"  g{number}: *a\n" for number in range(1_500))
+
+    with pytest.raises(ValueError, match=f"too large, with more than {problem}"):
+        documents.parse_yaml(text)
+
+
+def test_a_source_file_counts_each_time_that_it_is_used(tmp_path, monkeypatch):
+    (tmp_path / "long").write_text("x" * 250_000)
+    reads, read_source = [], documents.read_source
+    monkeypatch.setattr(documents, "read_source", lambda path: reads.append(path) or read_source(path))
+    groups = "".join(f"  g{number}: *a\n" for number in range(1_000))
+    path = tmp_path / "a.yaml"
+    path.write_text(f"x-0: &a {{Parameters: {{ConfigFiles: {{/a: {{source: long}}}}}}}}\ngroups:\n{groups}")
+
+    with pytest.raises(CommandFailed, match="too large"):
+        documents.read(str(path))
+
+    assert len(reads) < 410
