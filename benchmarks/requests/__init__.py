@@ -1,0 +1,1 @@
+"""How long the largest requests stall the service."""
