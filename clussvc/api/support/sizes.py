@@ -116,8 +116,13 @@ def is_long_poll(parameters: Iterable[str]) -> bool:
 
 
 def check_document(document: Mapping[str, Any]) -> None:
-    """Raise ClusterError(``too-large``) if a value in a configuration document is too large for any property."""
+    """Raise ClusterError(``too-large``) if a document has too many groups, or a value too large for any property."""
+    from clussvc.model.settings import GROUPS_MAX
+
     for section, objects in document.items():
+        if section.casefold() == "groups" and isinstance(objects, dict) and len(objects) > GROUPS_MAX:
+            message = f"the document has {len(objects):,} groups, and a cluster at most {GROUPS_MAX:,}; remove some."
+            raise ClusterError("too-large", message)
         is_one_object = section.casefold() == "cluster" or not isinstance(objects, dict)
         for name, entry in ({section: objects} if is_one_object else objects).items():
             for key, value in _properties(name, entry):

@@ -155,6 +155,11 @@ def test_one_value_of_a_document_is_limited(entry) -> None:
             check_arguments("Deployment.compare", arguments)
 
 
+def test_a_document_with_too_many_groups_is_refused_before_it_is_planned() -> None:
+    with pytest.raises(ClusterError, match="2,001 groups"):
+        check_arguments("Configuration.compare", {"document": {"Groups": dict.fromkeys(names(2_001, 1))}})
+
+
 @given(VALUES, st.booleans(), st.sampled_from([None, 1]))
 def test_decoding_in_steps_equals_the_library(value, ensure_ascii, indent) -> None:
     text = json.dumps(value, ensure_ascii=ensure_ascii, indent=indent).encode()
