@@ -1,12 +1,15 @@
 """Admission control: limits the memory and the number of threads that large requests use at once.
 
 Every thread that computes delays the core, which must get the GIL many times per lease. So requests take turns by their
-size, and small ones never wait. Administrators have a lane of their own, which the lower roles cannot fill.
+size, and queries also with others of the same method. A small change never waits. Administrators have a lane of their
+own, which the lower roles cannot fill.
 """
 
 from __future__ import annotations
 
 import threading
+import time
+from collections import defaultdict
 from typing import Final
 
 from clussvc.admin.roles import Role
@@ -17,6 +20,11 @@ SMALL_BYTES_MAX: Final = 4 << 10
 MEDIUM_BYTES_MAX: Final = 256 << 10
 MEDIUM_TURNS: Final = 2
 """How many medium requests of a lane are handled at once. Larger ones are handled one at a time."""
+QUERY_TURNS: Final = 2
+"""How many queries of one method compute at once in a lane. Even a small one can take long, as a preview does."""
+BLOCKED_AFTER_S: Final = 0.05
+BLOCKED_CPU_S_MAX: Final = 0.000_2
+"""A query that uses less processor time than this in BLOCKED_AFTER_S waits for something, and loses its turn."""
 WAIT_S: Final = 30.0
 """How long a request waits for its turn. A client waits for the answer twice as long."""
 BUFFER_BYTES_MAX: Final = 2 * REQUEST_BYTES_MAX
@@ -28,6 +36,46 @@ LARGE_WORK: Final[set[object]] = set()
 """The requests and operations of this process that hold a large input, which a garbage collection would traverse."""
 
 
+class QueryTurns:
+    """Limits the threads that compute at once. One that is blocked, for example by another node, does not count."""
+
+    def __init__(self) -> None:
+        self._first_in_line = threading.Lock()
+        self._changed = threading.Condition()
+        self._clocks: dict[object, int] = {}
+        """The processor clock of each holder's thread."""
+
+    def take(self, holder: object) -> bool:
+        """Wait for a turn for the calling thread. Returns False on timeout."""
+        deadline_s = time.monotonic() + WAIT_S
+        if not self._first_in_line.acquire(timeout=WAIT_S):
+            return False
+        try:
+            with self._changed:
+                while len(self._clocks) >= QUERY_TURNS:
+                    if time.monotonic() >= deadline_s:
+                        return False
+                    self._wait_for_holders()
+                self._clocks[holder] = time.pthread_getcpuclockid(threading.get_ident())
+        finally:
+            self._first_in_line.release()
+        return True
+
+    def give_back(self, holder: object) -> None:
+        """End a turn, unless it was lost."""
+        with self._changed:
+            self._clocks.pop(holder, None)
+            self._changed.notify()
+
+    def _wait_for_holders(self) -> None:
+        before_s = {holder: time.clock_gettime(clock) for holder, clock in self._clocks.items()}
+        if self._changed.wait(BLOCKED_AFTER_S):
+            return
+        for holder, clock in list(self._clocks.items()):
+            if time.clock_gettime(clock) - before_s[holder] < BLOCKED_CPU_S_MAX:
+                del self._clocks[holder]
+
+
 class Lane:
     """The turns and the buffer space that some roles share."""
 
@@ -37,6 +85,12 @@ class Lane:
         self.buffer_bytes = 0
         self._buffer_bytes_max = buffer_bytes_max
         self._lock = threading.Lock()
+        self._queries: defaultdict[str, QueryTurns] = defaultdict(QueryTurns)
+
+    def query_turns(self, method: str) -> QueryTurns:
+        """Return the turns of a declared query."""
+        with self._lock:
+            return self._queries[method]
 
     def resize(self, old_bytes: int, new_bytes: int) -> bool:
         """Change one connection's share of the buffer space. Returns False if there is not enough."""
@@ -69,6 +123,7 @@ class Admission:
         self._buffer_bytes = 0
         self._request_bytes = 0
         self._turn: threading.Semaphore | None = None
+        self._query_turns: QueryTurns | None = None
 
     def reserve(self, size_bytes: int) -> None:
         """Set the buffer space that the connection uses. Raises ClusterError(``too-many-requests``)."""
@@ -91,8 +146,20 @@ class Admission:
         if self._lanes.of(role) is not self._lane:
             self._wait_in(self._lanes.of(role))
 
+    def take_query_turn(self, method: str, role: Role | None) -> None:
+        """Wait until few other queries of this method compute. Raises like ``take_turn``."""
+        if self._query_turns is not None:
+            return
+        turns = self._lanes.of(role).query_turns(method)
+        if not turns.take(self):
+            raise _busy()
+        self._query_turns = turns
+
     def end_turn(self) -> None:
         """Let the next request begin, because this one has ended or only waits from now on."""
+        if self._query_turns is not None:
+            self._query_turns.give_back(self)
+            self._query_turns = None
         if self._turn is not None:
             self._turn.release()
             self._turn = None
@@ -111,5 +178,5 @@ class Admission:
 
 
 def _busy() -> ClusterError:
-    message = "This node is busy with other large requests, so nothing was done. Try again, or use another node."
+    message = "This node is busy with other requests, so nothing was done. Try again, or use another node."
     return ClusterError("too-many-requests", message, retryable=True)

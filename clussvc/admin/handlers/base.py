@@ -209,6 +209,8 @@ def _attempt(
                 return handler.answer(recent_refusal(handler.config, request))
         if is_long_poll(arguments):
             handler.end_turn()
+        elif not changes and handler.transfers is not None:
+            handler.transfers.admission.take_query_turn(declared.name, handler.caller.role)
         result = handler.invoke(lambda: method(handler, **arguments))
         if changes:
             return handler.answer(handler.execute(result, request))
