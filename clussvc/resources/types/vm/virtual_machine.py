@@ -297,7 +297,9 @@ class VirtualMachine(ServerType):
         for disk in items(self.values, "Disks"):
             # Never guess the format from what the guest wrote, and never cache data that another node may change.
             path, image_format = str(on_disk(self.resource, disk)), qemu_disks.format_of(disk)
-            yield from ("-drive", f"file={path.replace(',', ',,')},format={image_format},if=virtio,cache=none")
+            # With auto-read-only, QEMU would open the image by name again, after it has been verified.
+            options = f"format={image_format},if=virtio,cache=none,auto-read-only=off"
+            yield from ("-drive", f"file={path.replace(',', ',,')},{options}")
         for tap, _, hardware in self._nics():
             yield from ("-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no")
             yield from ("-device", f"virtio-net-pci,netdev={tap},mac={hardware},romfile=")
