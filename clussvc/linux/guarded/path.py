@@ -84,6 +84,11 @@ class GuardedPath(PosixPath):
         with walking(self, follow=True) as walk:
             return os.statvfs(walk.existing().descriptor)
 
+    def free_bytes(self) -> int:
+        """Return the space that users other than root have left on the file system."""
+        space = self.statvfs()
+        return space.f_bavail * space.f_frsize
+
     def readlink(self) -> Self:
         """Return the target of a symbolic link. Whoever made the link chose it; see ``require_controlled_by``."""
         with walking(self, follow=False) as walk:

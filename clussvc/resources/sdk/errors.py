@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from clussvc.linux.guarded import UnsafePathError
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.property_bag import plain_text
 
@@ -11,9 +12,11 @@ class CallAborted(BaseException):
 
 
 def describe_error(error: object) -> str:
-    """Format any exception for a message. A ClusterError is shown without its class name."""
+    """Format any exception for a message. Our own are shown without their class names."""
     if isinstance(error, CallAborted):
         return "it was aborted"
+    if isinstance(error, UnsafePathError):
+        return plain_text(str(error))
     try:
         return plain_text(error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}")
     except CallAborted:

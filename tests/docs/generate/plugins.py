@@ -48,8 +48,8 @@ _PUBLIC_MEMBERS = {
     "Copies": "nodes term down",
     "Durability": "count strict asynchronous lag_bytes_max of",
     "Failed": "",
-    "GuardedPath": """give_to remove_tree descendants statvfs open_descriptor read_bytes touch symlink_to pinned
-        require_controlled_by exposure""",
+    "GuardedPath": """give_to remove_tree descendants free_bytes statvfs open_descriptor read_bytes touch
+        symlink_to pinned read_for require_controlled_by exposure""",
     "Job": "values progress node resource mount_point run",
     "Leadership": "prepare_promotion",
     "OperationRow": "number kind description status ended result error",

@@ -13,7 +13,7 @@ from clussvc.plugin import masking
 from clussvc.plugin.jobs import ClusterError, Job, job
 from clussvc.plugin.paths import GuardedPath
 from clussvc.resources.types.mariadb.server import existing, programs
-from clussvc.resources.types.mariadb.server.layout import Layout, free_bytes, size_of, sync_path
+from clussvc.resources.types.mariadb.server.layout import Layout, size_of, sync_path
 
 ORIGIN: Final = "adopted-from"
 """The file in Folder that names the former data directory."""
@@ -87,7 +87,7 @@ def check_node(job: Job, values: Mapping[str, Any], size: int, has_port: bool) -
     problems = programs.installation_problems(layout) + ([] if has_port else programs.port_problems(layout))
     if any(layout.data.glob("*")) or (layout.folder / MOVING).exists():
         problems.append(f"{layout.folder} holds data. Move them away, or give --folder with a new directory")
-    free = free_bytes(_mount_of(layout.folder))
+    free = _mount_of(layout.folder).free_bytes()
     if free < size:
         problems.append(f"the database needs {size >> 20} MiB, but {layout.folder} has {free >> 20} MiB. Free some")
     return problems

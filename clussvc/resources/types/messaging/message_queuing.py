@@ -167,8 +167,7 @@ class MessageQueuing(ServerType):
     def start(self) -> None:
         """Write the configuration, and start epmd and the broker."""
         directory = data_directory(self.resource, self.text("Folder"), user=USER)
-        space = directory.statvfs()
-        if space.f_bavail * space.f_frsize < FREE_BYTES_MIN:  # RabbitMQ would exit silently with status 0.
+        if directory.free_bytes() < FREE_BYTES_MIN:  # RabbitMQ would exit silently with status 0.
             raise ClusterError(
                 "disk-full", f"the disk of {directory} is full, and RabbitMQ cannot start: free some space"
             )

@@ -51,7 +51,7 @@ from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, 
 from clussvc.resources.types.postgresql.server.recovery import describe_recovery, recovery_state, wait_while_recovering
 from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains, shutdown_checkpoint
 from clussvc.resources.types.postgresql.server.timelines import fill_gaps, newest_timeline
-from clussvc.resources.types.postgresql.server.user_access import free_bytes, signal_process
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 
 REPLICA_TYPE: Final = "PostgreSQL Copy"
@@ -353,7 +353,7 @@ class PostgreSQLPrimary(ResourceType):
         """Check that the promoted server runs and, if another replica could take over, that it has disk space."""
         if self._standby:
             return self._standby.responds()
-        if (sync := self._sync) and sync.has_sync_standby and free_bytes(self._layout.data) < FREE_BYTES_MIN:
+        if (sync := self._sync) and sync.has_sync_standby and self._layout.data.free_bytes() < FREE_BYTES_MIN:
             raise ClusterError("disk-full", f"the disk of {self._layout.data} is full: free some space, or enlarge it")
         if sync and self._probe is not None:
             self._check_writes(stalled=self._probe.is_stalled, can_fail_over=sync.has_sync_standby)

@@ -51,7 +51,7 @@ def test_the_coordinator_refuses_a_directory_of_another_user(site, key):
 
     detail = site.fails(site.resource("Distributed Transaction Coordinator", **values))
 
-    assert "transactions belongs to another user" in detail
+    assert "log.db is a symbolic link of the user" in detail
     assert not key.with_name("new").exists()
 
 

@@ -92,7 +92,7 @@ def test_a_large_backlog_is_retained_in_place_until_it_is_sent(tmp_path, monkeyp
 
 def test_a_backlog_without_room_allows_a_start_but_no_rewind(tmp_path, monkeypatch):
     worker = archiver(layout_in(tmp_path), "false")
-    monkeypatch.setattr(f"{ArchiveSpool.__module__}.free_bytes", lambda _: SIZE)
+    monkeypatch.setattr(GuardedPath, "free_bytes", lambda _: SIZE)
     worker.before_start()
     with pytest.raises(ClusterError, match="no room"):
         worker.protect_backlog()

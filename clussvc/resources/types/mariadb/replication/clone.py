@@ -17,7 +17,7 @@ from clussvc.plugin.paths import GuardedPath, UnsafePathError
 from clussvc.plugin.types import ClusterError, Process, Resource
 from clussvc.resources.types.mariadb.replication.channel import Channel
 from clussvc.resources.types.mariadb.server.gtid import History
-from clussvc.resources.types.mariadb.server.layout import FREE_BYTES_MIN, Layout, free_bytes, size_of
+from clussvc.resources.types.mariadb.server.layout import FREE_BYTES_MIN, Layout, size_of
 from clussvc.resources.types.mariadb.server.process import CLONED_HISTORY, NO_LIMIT_MS, Server
 
 CHUNK_BYTES: Final = 1 << 20
@@ -96,7 +96,7 @@ def fetch(resource: Resource, layout: Layout, channel: Channel, on_progress: Cal
     layout.incoming.remove_tree(ignore_errors=True)
     channel.send({"request": "clone"})
     needed = int(_answer(channel)["bytes"])
-    free = free_bytes(layout.folder)
+    free = layout.folder.free_bytes()
     if free < needed + 2 * FREE_BYTES_MIN:
         raise ClusterError(
             "disk-full", f"a clone needs {needed >> 20} MiB, but {layout.folder} has {free >> 20} MiB; free some space"

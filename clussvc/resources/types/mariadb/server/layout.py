@@ -102,7 +102,7 @@ class Layout:
     @property
     def is_full(self) -> bool:
         """Whether the disk is too full for the server to work."""
-        return free_bytes(self.data if self.data.exists() else self.folder) < FREE_BYTES_MIN
+        return (self.data if self.data.exists() else self.folder).free_bytes() < FREE_BYTES_MIN
 
     def program(self, name: str) -> str:
         """Return the path of one of MariaDB's programs, or its name if it is not installed."""
@@ -164,12 +164,6 @@ def sync_path(directory: GuardedPath) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
-
-
-def free_bytes(path: GuardedPath) -> int:
-    """Return the space that the server's user can still use on the file system."""
-    space = path.statvfs()
-    return space.f_bavail * space.f_frsize
 
 
 def size_of(directory: GuardedPath) -> int:

@@ -26,7 +26,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
     segment_start,
     segment_suffix,
 )
-from clussvc.resources.types.postgresql.server.user_access import copy_file, free_bytes
+from clussvc.resources.types.postgresql.server.user_access import copy_file
 
 SEGMENT: Final = re.compile("[0-9A-F]{24}")
 COPIED_BYTES_MAX: Final = 256 << 20
@@ -81,7 +81,7 @@ class ArchiveSpool:
         """Copy the backlog of a former primary, unless it exceeds the limit or half of the free space."""
         waiting = self.waiting()
         size = sum(each.stat().st_size for each in waiting)
-        if size > min(free_bytes(self._layout.directory) // 2, limit_bytes or size):
+        if size > min(self._layout.directory.free_bytes() // 2, limit_bytes or size):
             return False
         for path in waiting:
             self._add(path.name)

@@ -25,7 +25,7 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import STOP_TARGETS, conf_text
 from clussvc.resources.types.postgresql.server.timelines import lsn_of, offset_of
-from clussvc.resources.types.postgresql.server.user_access import free_bytes, signal_process
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 
 RESERVE_BYTES: Final = 256 << 20
 """The disk space that a restore leaves to the running database."""
@@ -179,7 +179,7 @@ class RecoveryServer:
 def require_reserve(data: GuardedPath) -> None:
     """Raise ClusterError(``disk-full``) if a disk of this data set is almost full."""
     for path in (data, *data_sets.links_in(data).values()):
-        if free_bytes(path) < RESERVE_BYTES:
+        if path.free_bytes() < RESERVE_BYTES:
             raise ClusterError(
                 "disk-full", f"the disk of {path} is almost full. Free some space, or use another --node"
             )

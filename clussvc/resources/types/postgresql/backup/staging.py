@@ -29,7 +29,6 @@ from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF
 from clussvc.resources.types.postgresql.server.data_directory import parse_control
 from clussvc.resources.types.postgresql.server.timelines import history_name, segment_start, segment_suffix
-from clussvc.resources.types.postgresql.server.user_access import free_bytes
 
 
 class Staging:
@@ -100,7 +99,7 @@ class Staging:
     def _require_space(self, backup: Backup, tablespaces: Mapping[str, GuardedPath]) -> None:
         places = [self._layout.directory, *tablespaces.values()]
         existing = (next(filter(GuardedPath.exists, (each, *each.parents))) for each in places)
-        free = sum({each.stat().st_dev: free_bytes(each) for each in existing}.values())
+        free = sum({each.stat().st_dev: each.free_bytes() for each in existing}.values())
         if free < (needed := backup.size_bytes + RESERVE_BYTES):
             problem = f"the restore needs {needed >> 20} MiB beside the present data, but {free >> 20} MiB are free"
             raise ClusterError("disk-full", f"{problem}. Free some space, or use another --node")

@@ -19,7 +19,6 @@ from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.migration.tools import output_of, scratch_directory
 from clussvc.resources.types.postgresql.server.connection import literal
 from clussvc.resources.types.postgresql.server.data_directory import failure_reason, version_of
-from clussvc.resources.types.postgresql.server.user_access import free_bytes
 
 FIRST_USER_OID: Final = 16384
 LARGE_OBJECT_FILES: Final = (2613, 2683)
@@ -111,7 +110,7 @@ def _copy_catalogs(context: Job, data: GuardedPath, copy: GuardedPath) -> None:
     roots = [*(data / name for name in _COPIED), *data.glob(f"pg_tblspc/*/PG_{version_of(data)}_*")]
     files = [path for root in roots for path in root.rglob("*") if is_needed(path) and path.is_file()]
     output_of(context, "mkdir", "-p", "-m", "700", copy, *(copy / name for name in _EMPTY))
-    if sum(path.stat().st_size for path in files) > free_bytes(copy) // 2:
+    if sum(path.stat().st_size for path in files) > copy.free_bytes() // 2:
         raise ClusterError("disk-full", f"{copy.parents[1]} has no room for a copy of them")
     _copy(context, data, copy, [data / "PG_VERSION", *files])
     replace_file(copy / "postgresql.conf", b"shared_buffers = 8MB\njit = off\n")

@@ -20,7 +20,6 @@ from clussvc.resources.types.postgresql.migration.tools import installed_version
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.data_directory import find_programs, version_of
 from clussvc.resources.types.postgresql.server.installation import server_package
-from clussvc.resources.types.postgresql.server.user_access import free_bytes
 
 PROGRAMS: Final = ("psql", "pg_basebackup", "pg_rewind", "pg_controldata", "pg_resetwal")
 SPARE_BYTES: Final = 64 << 20
@@ -104,7 +103,7 @@ def space_problems(sizes: Mapping[str, int]) -> Iterator[str]:
         disks.setdefault(_existing(GuardedPath(name)).stat().st_dev, []).append(name)
     for names in disks.values():
         needed = sum(sizes[name] for name in names) * 11 // 10 + SPARE_BYTES
-        if (free := free_bytes(_existing(GuardedPath(names[0])))) < needed:
+        if (free := _existing(GuardedPath(names[0])).free_bytes()) < needed:
             yield f"the disk of {', '.join(names)} has {free >> 20} MB free, but needs {needed >> 20} MB. Make room"
 
 

@@ -40,7 +40,7 @@ from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY
 from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE, Replay
 from clussvc.resources.types.postgresql.server.timelines import Lineage
-from clussvc.resources.types.postgresql.server.user_access import free_bytes, signal_process
+from clussvc.resources.types.postgresql.server.user_access import signal_process
 
 SETTINGS_EVERY_S: Final = 2.0
 RESTARTS_APART_S: Final = 2 * SETTINGS_EVERY_S
@@ -410,7 +410,7 @@ class Follower:
     def _lacks_space(self) -> bool:
         """Return whether a full disk explains the standstill, and warn if so. No repair of the data helps then."""
         for directory in (self._layout.data, self._layout.data / "pg_wal"):
-            if free_bytes(directory) < FREE_BYTES_MIN:
+            if directory.free_bytes() < FREE_BYTES_MIN:
                 text = f"the disk of {directory} has no room for more WAL. Free some space, or enlarge it"
                 self._resource.raise_warning("replication", text)
                 self._stuck_s = None

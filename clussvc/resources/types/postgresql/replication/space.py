@@ -9,7 +9,6 @@ from typing import Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
-from clussvc.resources.types.postgresql.server.user_access import free_bytes
 from clussvc.resources.types.postgresql.server.worker import PrimaryServer
 
 GROWTH: Final = 1.1
@@ -56,6 +55,6 @@ def shortage(data: GuardedPath, needed: Mapping[GuardedPath, int]) -> str:
             if status.st_nlink == 1:
                 missing[status.st_dev] -= status.st_blocks * 512
     for device, directory in directories.items():
-        if (lacking := missing[device] - free_bytes(directory)) > 0:
+        if (lacking := missing[device] - directory.free_bytes()) > 0:
             return f"{directory} needs {(lacking >> 20) + 1} MiB more for a new copy"
     return ""

@@ -102,9 +102,3 @@ def temporary_directory(user: str, prefix: str, parent: str | None = None) -> It
         yield directory
     finally:
         directory.remove_tree(ignore_errors=True)
-
-
-def free_bytes(path: GuardedPath) -> int:
-    """Return the space that the user has left on the file system of a path. Raises OSError."""
-    space = path.statvfs()
-    return space.f_bavail * space.f_frsize
