@@ -15,7 +15,6 @@ from clussvc.model.monitor_messages import WarningChanged
 from clussvc.resources.types.container import volumes
 from clussvc.resources.types.network.keytab import trusted_configuration
 from clussvc.resources.types.ocf import paf, positions
-from clussvc.resources.types.vm.virtual_machine import QEMU
 from tests.adapters.resources.types.conftest import FIRST, needs, rejected
 
 USER = "games"
@@ -134,7 +133,7 @@ def test_volumes_may_be_moved_and_have_links_inside(site, home):
     assert [""] * 4 == [volumes.link_problem(volume.source, configured) for volume in configured]
 
 
-@needs(**{QEMU: "qemu-system"})
+@needs(qemu_system_x86_64="qemu-system-x86")
 def test_a_guest_gets_no_file_of_root_through_a_link_or_a_backing_file(site, home):
     secret, image = site.disk / "roots/secret", home / "disk.qcow2"
     secret.write_bytes(bytes(1 << 16))
