@@ -1,0 +1,9 @@
+"""A sample of the contract test of paths, which ``sweep.py`` describes."""
+
+from tests.adapters.resources.types.paths.cases import for_cases
+from tests.adapters.resources.types.paths.sweep import Sweep, check_contract
+
+
+@for_cases(["application", "postgresql-ha", "redis", "task"])
+def test_root_uses_no_replaced_path(case):
+    check_contract(case, Sweep.sample)
