@@ -9,7 +9,7 @@ import pytest
 from cluster_cli.lab.lab import Lab
 from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
-from tests.lab.ageing import WRAP, AgedServices, incarnations
+from tests.releases.ageing import WRAP, AgedServices, incarnations
 
 TWO_LEASES = 40
 """The number of heartbeats in two leases of ``LONG_LEASE``."""

@@ -14,7 +14,7 @@ from clussvc.model.ids import HostId
 from clussvc.nlb.protocol.heartbeat import MembershipHeartbeat, encode, encode_compact
 from cluster_cli.lab.lab import REPOSITORY, Lab, eventually
 from tests.cluster.consistent import ConsistentCluster
-from tests.lab.ageing import WRAP, AgedServices, incarnations
+from tests.releases.ageing import WRAP, AgedServices, incarnations
 from tests.releases.released import LONG_PROFILE, released
 
 COMMIT = "45f84a33"

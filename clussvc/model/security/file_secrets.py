@@ -26,7 +26,7 @@ _KEY: Final = re.compile(rf"(?<![A-Za-z_]){_NAME}")
 _ASSIGNMENT: Final = re.compile(
     r"""(?:\\?["'])?\]?+[ \t]*+(?::[ \t]*+(?:str|string|String|bytes|Final)[ \t]*+=|=>|[:?]=|\|\|=|[=:])[ \t]*+"""
 )
-_VALUE_OF_NAME: Final = re.compile(r"""["']?+,?+\s*+["']?+[Vv]alue["']?+[ \t]*+[=:][ \t]*+""")
+_VALUE_OF_NAME: Final = re.compile(r"""["']?+,?+\s*+["']?+(?:Value|value)["']?+[ \t]*+[=:][ \t]*+""")
 """What follows a key that is itself a value, as in ``name="password" value=``, also in YAML and JSON."""
 _NEXT_ARGUMENT: Final = re.compile(r"""["']?+[ \t]*+,\s*+(?=["'])""")
 _FIRST_ARGUMENT: Final = ("('", '("', "( '", '( "', " :")

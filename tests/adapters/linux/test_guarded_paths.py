@@ -347,7 +347,7 @@ def test_results_and_errors_are_those_of_path(top):
         *(lambda path, name=name: getattr(path, name)() for name in ("is_mount", "resolve", "read_text", "readlink")),
         lambda path: stat.S_IFMT(path.stat().st_mode),
         lambda path: path != Path("/proc") and sorted(path.iterdir()),
-        lambda path: path.is_dir() and path != Path("/proc") and sorted(path.glob("*/n?te")),
+        lambda path: path.is_dir() and path != Path("/proc") and sorted(path.glob("*/not?")),
         lambda path: path == top and sorted(path.rglob("inner/*")) + sorted(path.glob("**/note")),
     ]
 

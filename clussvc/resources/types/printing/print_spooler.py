@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 import re
+import stat
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -40,6 +41,13 @@ DIRECTORIES: Final = {
     "TempDir": "tmp",
     "CacheDir": "cache",
 }
+
+
+def _clear_cache_of_links(cache: GuardedPath) -> None:
+    """Remove the links and FIFOs that a filter has left in the cache, which cupsd reads as root at its start."""
+    for path, status in list(cache.descendants()):
+        if not stat.S_ISREG(status.st_mode) and not stat.S_ISDIR(status.st_mode):
+            path.unlink(missing_ok=True)
 
 
 class PrintSpooler(ServerType):
@@ -136,6 +144,7 @@ class PrintSpooler(ServerType):
         runtime.chmod(0o755)  # Filters and backends run as another user, and connect to the socket.
         for name in DIRECTORIES.values():
             (directory / name).mkdir(exist_ok=True)
+        _clear_cache_of_links(directory / DIRECTORIES["CacheDir"])
         with contextlib.suppress(OSError):  # CUPS creates its TLS certificate there, but can print without one.
             (directory / "settings/ssl").mkdir(0o700, exist_ok=True)
         link_from_disk(self.resource, directory / SOCKET, self._socket)
