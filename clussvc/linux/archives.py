@@ -106,9 +106,7 @@ def unpack(path: Path, value: bytes) -> bool:
     for entry in entries[1:]:
         directory, name = os.path.split(entry.name)
         children[directory][name] = entry
-    target = GuardedPath(path)
-    target.parent.mkdir(parents=True, exist_ok=True)
-    with target.in_parent() as (parent, name):
+    with GuardedPath(path).in_parent(parents_mode=0o755) as (parent, name):
         _write(parent, name, entries[0], children)
     return True
 

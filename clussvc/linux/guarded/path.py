@@ -319,7 +319,8 @@ class GuardedPath(PosixPath):
     def in_parent(self, *, parents_mode: int | None = None) -> Iterator[tuple[int, str]]:
         """Provide a descriptor of the parent and the name, to create, replace or remove this entry with ``dir_fd``.
 
-        With ``parents_mode``, missing parents are created with that mode, whatever the umask is.
+        With ``parents_mode``, missing parents are created with that mode, whatever the umask is. In another user's
+        directory they become that user's.
         """
         with walking(self, follow=False, parents_mode=parents_mode) as walk:
             if walk.entry.name in (".", ".."):

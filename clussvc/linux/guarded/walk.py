@@ -24,8 +24,10 @@ _ENTRY_FLAGS: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 class UnsafePathError(PermissionError):
     """A refused access to a path that another user controls. ``strerror`` names the cause and the remedy."""
 
-    def __init__(self, message: str) -> None:
+    def __init__(self, message: str, uid: int | None = None) -> None:
         super().__init__(errno.EPERM, message)
+        self.uid = uid
+        """The user whose link or choice is refused, if that is the cause."""
 
     def __str__(self) -> str:
         return str(self.strerror)
@@ -47,11 +49,13 @@ class Detour:
         user = describe_user(self.uid)
         if not self.link:
             return UnsafePathError(
-                f"{path} was chosen by {user}, who may not {verb} it. Give it to that user, or choose another path"
+                f"{path} was chosen by {user}, who may not {verb} it. Give it to that user, or choose another path",
+                self.uid,
             )
         return UnsafePathError(
             f"{self.link} is a symbolic link of {user}, who may not {verb} what it leads to. Remove the link. If"
-            " you made it, give its target to that user, or the link to root"
+            " you made it, give its target to that user, or the link to root",
+            self.uid,
         )
 
 
@@ -130,14 +134,17 @@ class Walk:
         if directory.is_directory and directory.status.st_uid == os.geteuid() and not os.listdir(directory.pinned):
             self.require_owned()
             os.chmod(directory.pinned, stat.S_IMODE(directory.status.st_mode) | mode)
+            parent = self.entry.directory.status
+            if parent.st_uid not in self._trusted:  # That user could not remove a directory of root with contents.
+                os.chown(directory.pinned, parent.st_uid, parent.st_gid)
 
     # --- what the users of the detours must be able to do -------------------------------------------------------------
 
     def require_access(self, access: int) -> None:
-        """Allow reading (``os.R_OK``) or writing (``os.W_OK``) of the file that was reached."""
+        """Allow reading (``os.R_OK``), writing (``os.W_OK``) or entering (``os.X_OK``) of what was reached."""
         for detour in self._detours:
             if not self.existing().permits(detour.uid, access):
-                raise detour.refusal(self.path, "change" if access & os.W_OK else "read")
+                raise detour.refusal(self.path, _verb(access))
 
     def require_changeable(self) -> None:
         """Allow the entry to be created, replaced or removed."""
@@ -175,8 +182,8 @@ class Walk:
         if access == os.W_OK and is_only_name:
             return
         raise UnsafePathError(
-            f"{self.path} is in a directory of {describe_user(uid)}, who may not"
-            f" {'change' if access & os.W_OK else 'read'} it. Give it to that user, or remove it"
+            f"{self.path} is in a directory of {describe_user(uid)}, who may not {_verb(access)} it."
+            " Give it to that user, or remove it"
         )
 
     # --- steps --------------------------------------------------------------------------------------------------------
@@ -250,6 +257,10 @@ class Walk:
             self._descriptors.append(os.open(name, _ENTRY_FLAGS, dir_fd=parent))
         descriptor = self._descriptors[-1]
         return OpenFile(descriptor, os.fstat(descriptor))
+
+
+def _verb(access: int) -> str:
+    return "change" if access & os.W_OK else "read" if access & os.R_OK else "enter"
 
 
 def _names(path: str) -> list[str]:

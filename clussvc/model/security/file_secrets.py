@@ -60,7 +60,8 @@ _NO_PASSWORD: Final = re.compile(
 _PATH_OR_HOST: Final = re.compile(r"(?:/[a-z]++/|//|https?://).*|(?:[a-z0-9-]++\.)+[a-z]++(?::\d++)?")
 _ORDINARY: Final = re.compile(r"[A-Z]?+[a-z_ .-]*+|[\d.:]++[a-z]{0,3}+|[A-Z_]++")
 _SURE_NAME: Final = re.compile(
-    r"(?:passwords|(?:api|secret|access|private|auth|licen[cs]e|encryption|signing|master|app|shared)_?key)\d*$"
+    r"(?:passwords|^_tokens|rootpw"
+    r"|(?:api|secret|access|private|auth|licen[cs]e|encryption|signing|master|app|shared)_?key)\d*$"
 )
 _DOUBTFUL_NAME: Final = re.compile(r"(?:key|credentials?|webhook(?:_ur[il])?|_auth|_salt|(?:gi|grpc|cached)_pass)\d*$")
 _ANY_VALUE: Final = re.compile(r"""[=:>][ \t]*+(?:"([^"\n]++)"|'([^'\n]++)'|([^\s"',;<{}\[\]]++))""")
@@ -71,10 +72,14 @@ _BY_POSITION: Final = re.compile(
     r'|^"[^"\n]++"[ \t]++(?P<pgbouncer>"(?:[^"\n]|"")+")'
     r"|^[ \t]*+stats[ \t]++auth[ \t]++[^\s:]++:(?P<haproxy>\S++)"
     r"|(?<= )>(?P<redis>[^\s<>]++)(?=[^\n<>]{0,200}[~+]|$)"
+    r"|(?<=[\"' ])Bearer[ \t]++(?P<bearer>[\w.~+/=-]{8,}+)"
+    r'|(?:pass|password|secret),[ \t]*+<<(?P<erlang>"[^"\n]++")>>'
     r"|(?i:identified by )(?P<sql>'(?:[^'\n]|'')+')",
     re.MULTILINE,
 )
-"""Passwords without a key: .pgpass, PgBouncer's user list, HAProxy's statistics, Redis's ACL rules, and SQL."""
+"""Passwords without a key: .pgpass, PgBouncer's user list, HAProxy's statistics, Redis's ACL rules, bearer
+tokens, Erlang terms and SQL.
+"""
 
 
 class _Key(Enum):

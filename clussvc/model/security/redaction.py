@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final
-from urllib.parse import quote, unquote
+from urllib.parse import quote, quote_plus, unquote
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.api_tokens import TOKEN_PATTERN
@@ -236,5 +236,6 @@ def _variants_of(secret: str) -> frozenset[str]:
     """Return the ways in which a program may print a secret, and in which our own messages may reformat it."""
     variants = {secret, json.dumps(secret)[1:-1], json.dumps(secret, ensure_ascii=False)[1:-1], repr(secret)[1:-1]}
     variants |= {quote(secret, safe="", errors="replace"), unquote(secret), secret.replace("'", "'\\''")}
+    variants |= {quote(secret, errors="replace"), quote_plus(secret, errors="replace")}
     variants |= {" ".join(secret.split()), secret.replace("\r\n", "\n")}
     return frozenset(each for each in variants if len(each) >= LENGTH_MIN)

@@ -115,6 +115,12 @@ def test_a_password_is_found_in_each_format(form):
         (r"*:*:*:ann:a\:b\\c", r"a:b\c"),
         ("db: {token: " + "Ab-" * 200 + ", a: b}", "Ab-" * 200),
         ("key: Zq-Horse-Battery", "Zq-Horse-Battery"),
+        ('{"tokens": ["horsebattery"]}', "horsebattery"),
+        ("rootpw horsebattery", "horsebattery"),
+        ('proxy_set_header Authorization "Bearer horsebattery";', "horsebattery"),
+        ('[{rabbit, [{default_pass, <<"horsebattery">>}]}].', "horsebattery"),
+        ("password: a b/c+d==", "a%20b/c%2Bd%3D%3D"),
+        ("password: a b/c+d==", "a+b%2Fc%2Bd%3D%3D"),
     ],
 )
 def test_a_password_is_found_as_the_program_reads_it(content, password):

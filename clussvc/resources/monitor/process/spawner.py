@@ -23,9 +23,9 @@ from dataclasses import dataclass, field, replace
 from typing import IO, Any, TypeAlias
 
 from clussvc.linux.clock import POLL_MS_MAX
-from clussvc.linux.guarded import GuardedPath
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.linux.process.launch import Launch
-from clussvc.linux.process.run_as import RunAs
+from clussvc.linux.process.run_as import RunAs, owner_ids
 from clussvc.linux.syscalls import pidfd_open, private_host_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
@@ -170,7 +170,7 @@ class Spawner:
             raise ClusterError(
                 "program-not-found", f"there is no program {request.argv[0]!r} that this node could start"
             )
-        _require_directory(request.directory)
+        _require_directory(request.directory, request.run_as)
         argv = [os.path.abspath(program), *request.argv[1:]]
         launch = Launch(argv=argv, directory=request.directory, environment=request.environment)
         if request.run_as.user != "":
@@ -211,10 +211,16 @@ class Spawner:
         return (*run_as.prlimit_command(), self._setpriv, "--pdeathsig", "KILL", *identity, "--")
 
 
-def _require_directory(directory: str) -> None:
+def _require_directory(directory: str, run_as: RunAs) -> None:
     try:
-        exists = GuardedPath(directory).is_dir()
-    except OSError as error:
-        raise ClusterError("folder-not-found", f"{directory} cannot be entered: {error.strerror}") from error
+        with GuardedPath(directory).pinned(os.X_OK) as pinned:
+            exists = os.path.isdir(pinned)
+    except UnsafePathError as error:
+        uid, _ = owner_ids(str(run_as.user), "")
+        if uid not in (0, error.uid):
+            return  # It is the link of a third user, and the program enters the directory with its own rights.
+        raise ClusterError("folder-not-found", f"{directory} cannot be entered: {error}") from error
+    except OSError:
+        exists = False
     if not exists:
         raise ClusterError("folder-not-found", f"there is no directory {directory!r} on this node")

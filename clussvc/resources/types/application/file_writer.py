@@ -73,7 +73,7 @@ def _write(path: str, file: ConfigFile, owner: tuple[int, int], mode: int, last_
         if status and is_same and (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) == (*owner, mode):
             return ""  # A full disk then does not prevent the start.
         if status and not (stat.S_ISREG(status.st_mode) or stat.S_ISLNK(status.st_mode)):
-            raise OSError(errno.EISDIR, "a directory or a special file has that name")
+            raise OSError(errno.EISDIR, "a directory, FIFO or device has that name. Remove it")
         temporary = f".clussvc-new-{secrets.token_hex(8)}"
         try:
             trees.create_file(directory, temporary, content, owner, mode, (DIGEST_ATTRIBUTE, _digest(content).encode()))

@@ -129,6 +129,7 @@ def check(directory: GuardedPath, user: str) -> None:
             "set Initialize=1 to create a database" if is_empty(directory) else "name the directory that has PG_VERSION"
         )
         raise _unusable(f"{directory} holds no database: {remedy}")
+    refuse_fifos(directory)
     if not (directory / "postgresql.conf").exists():
         raise _unusable(
             f"there is no postgresql.conf in {directory}: copy it there with pg_hba.conf, pg_ident.conf and conf.d, "
@@ -142,6 +143,13 @@ def check(directory: GuardedPath, user: str) -> None:
         )
     if stat.S_IMODE(found.st_mode) & _FORBIDDEN_MODE:
         raise _unusable(f"other users can access {directory}, which PostgreSQL refuses: chmod 0700 {directory}")
+
+
+def refuse_fifos(directory: GuardedPath) -> None:
+    """Raise ClusterError(``data-unusable``) for a configuration file on which the server would wait for ever."""
+    for name in ("postgresql.conf", "pg_hba.conf", "pg_ident.conf"):
+        if (directory / name).is_fifo():
+            raise _unusable(f"{directory / name} is a FIFO, not a regular file. Restore the file")
 
 
 def processes_in(directory: Path) -> list[int]:

@@ -168,7 +168,8 @@ def require_movable(layout: ReplicaLayout) -> None:
 def obstacle(layout: ReplicaLayout) -> str:
     """Return why new data could not take the place of the data directory on its disk, or an empty string."""
     kind = "a symbolic link" if layout.data.is_symlink() else "a mount point" if layout.data.is_mount() else ""
-    return kind and f"{layout.data} is {kind}, so it cannot be replaced. Mount its disk at {layout.directory} instead"
+    remedy = f"Mount its disk at {layout.directory} instead, or make that directory the link"
+    return kind and f"{layout.data} is {kind}, so it cannot be replaced. {remedy}"
 
 
 def require_free(layout: ReplicaLayout, location: GuardedPath, version: str, *, is_wal: bool) -> None:

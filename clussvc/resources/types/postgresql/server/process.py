@@ -111,6 +111,7 @@ class ServerProcess:
         data.await_shared_memory_release(layout.data)
         require_free(layout.port, ALL_ADDRESSES, data.PORT_REMEDY)
         restore_node_files(layout)
+        data.refuse_fifos(layout.data)
         origin = settle_origin(layout)
         if layout.was_promoted:
             self._archiver.before_start()  # The promotion can no longer be recognised once a rewind is allowed.

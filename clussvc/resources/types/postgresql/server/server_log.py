@@ -65,6 +65,8 @@ class ServerLog:
             if not directory.exists():
                 directory.mkdir(mode=0o755)
                 directory.give_to(user)
+            if GuardedPath(self._path).is_fifo():
+                return f"{self._path} is a FIFO, which would block the server"
         except OSError as error:
             return str(error)
         done = self._resource.run(["sh", "-c", _APPEND, self._path, "true"], user=user)

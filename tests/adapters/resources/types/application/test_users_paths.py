@@ -73,6 +73,7 @@ def test_the_users_own_link_to_a_release_works(driver, top):
     seen = top / "app/seen"
     wait_until(lambda: seen.exists() and seen.read_text() == "app/releases/1", "the program has read the file")
     assert (top / "app/releases/1/conf/app.conf").read_text() == "new"
+    assert (top / "app/releases/1/conf").owner() == USER
     assert [path.read_text() for path in top.glob("app/releases/1/.note.*/*/note")] == ["local"]
 
 
@@ -106,10 +107,20 @@ def test_a_restored_link_keeps_its_owner(top):
     assert (top / "copy/current").lstat().st_uid == (top / "app").stat().st_uid
 
 
-def test_root_does_not_enter_a_directory_for_the_program(driver, top):
-    point_current_at(top, top / "private/inner")
+@pytest.mark.parametrize("target", ["private", "private/inner"])
+def test_root_does_not_enter_a_directory_for_the_program(driver, top, target):
+    point_current_at(top, top / target)
 
     assert f"{top}/app/current is a symbolic link of the user {USER}" in failure_of(driver, program(top, READ_NOTE))
+
+
+def test_a_third_users_link_to_the_programs_private_directory_works(driver, top):
+    (top / "app/releases").chmod(0o700)
+    os.lchown(top / "app/current", 65_534, -1)
+
+    driver.online(program(top, READ_NOTE))
+
+    wait_until((top / "app/seen").exists, "the program runs in its directory")
 
 
 def test_jobs_and_checkers_enter_a_directory_as_their_user(top):

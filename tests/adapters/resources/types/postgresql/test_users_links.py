@@ -76,3 +76,16 @@ def test_configuration_files_are_read_with_the_rights_of_the_user(node: Node, ro
     assert report.state is FAILED and "postgresql.auto.conf is a symbolic link" in repr(report)
     assert (data / "postgresql.auto.conf").is_symlink()
     assert "MARK" not in repr(node.driver.reports) + node.home.read("access.conf")
+
+
+def test_a_fifo_as_the_configuration_is_named_at_once(node: Node) -> None:
+    node.up()
+    terminate(node, node.leader)
+    terminate(node, node.copy)
+    settings = node.home.data / "postgresql.conf"
+    as_postgres("rm", settings)
+    as_postgres("mkfifo", settings)
+
+    report = node.start_copy()
+
+    assert report.state is FAILED and f"{settings} is a FIFO" in repr(report)
