@@ -19,7 +19,7 @@ from typing import Any, Final
 import msgspec
 
 from clussvc.linux.guarded import GuardedPath, UnsafePathError, trees
-from clussvc.linux.guarded.permissions import OpenFile
+from clussvc.linux.guarded.permissions import OpenFile, describe_user
 from clussvc.linux.guarded.trees import KEPT, NEW
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
@@ -127,7 +127,11 @@ def describe(paths: Iterable[str]) -> dict[str, str]:
 
 def _unsuitable(path: GuardedPath, file: OpenFile) -> str:
     if stat.S_ISLNK(file.status.st_mode):
-        return f"{path} is a link; name its target, {os.path.normpath(path.parent / os.fsdecode(file.link_target()))}"
+        target = os.path.normpath(path.parent / os.fsdecode(file.link_target()))
+        if file.status.st_uid in (0, os.geteuid()):
+            return f"{path} is a link; name its target, {target}"
+        user = describe_user(file.status.st_uid)
+        return f"{path} is a symbolic link of {user}. Remove it. If you made it, name its target instead"
     return f"{path} is a FIFO, socket or device; name a file or directory" if _is_special(file) else ""
 
 

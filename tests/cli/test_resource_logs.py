@@ -189,7 +189,7 @@ def test_mistakes_are_refused(nodes):
         client.send(api.resource.logs("app", cursor="nonsense"))
 
 
-def test_a_server_log_is_followed_through_rotation_but_not_through_a_link(tmp_path):
+def test_a_server_log_is_followed_through_rotation_but_not_through_a_hard_link(tmp_path):
     path = tmp_path / "server.log"
     path.write_text("2026-01-01 00:00:01.500 UTC one\n\tdetail\n2026-01-01 02:00:09.000 +02 two\nincomplete")
     log, midnight_ms = LogFile(path), 1_767_225_600_000
@@ -200,6 +200,8 @@ def test_a_server_log_is_followed_through_rotation_but_not_through_a_link(tmp_pa
     assert entries[2:] == [*log.after(entries[1].position, 0)]
     path.write_text("new\n")
     assert ["new"] == [entry.text for entry in log.after(entries[2].position, 0)]
-    (tmp_path / "link").symlink_to(path)
-    with pytest.raises(OSError, match="symbolic"):
+    (tmp_path / "moved").symlink_to(path)
+    assert next(LogFile(tmp_path / "moved").backwards()) == next(LogFile(path).backwards())
+    (tmp_path / "link").hardlink_to(path)
+    with pytest.raises(OSError, match="hard link"):
         next(LogFile(tmp_path / "link").backwards())

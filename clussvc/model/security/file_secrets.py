@@ -52,6 +52,7 @@ _FIELD: Final = re.compile(rf"[^\n;,&}}\]\"'<]{{0,{FIELD_LENGTH_MAX}}}+")
 _CONTINUED_LINE: Final = re.compile(r"(?:[^\\\n]|\\.)*", re.DOTALL)
 _COMMENT: Final = re.compile(r"[ \t](?:#|;|//)")
 _NEXT_ASSIGNMENT: Final = re.compile(r"[;,& \t][ \t]?+[A-Za-z][\w ]{0,40}+=")
+_NEXT_WORD: Final = re.compile(r" [A-Za-z]")
 _DEFAULT: Final = re.compile(r"\$\{\w++:[-=]?+([^{}]++)\}")
 _NO_PASSWORD: Final = re.compile(
     r"(?i:yes|no|true|false|on|off|none|null|nil|required|requisite|sufficient|optional|include|enabled|disabled);?"
@@ -123,6 +124,8 @@ def passwords_in(content: str) -> Iterator[str]:
         yield from readings(match[match.lastgroup or 0])
     for span in spans_in(content):
         value = content[span.start : span.end]
+        if content.endswith(" = ", 0, span.start) and _NEXT_WORD.match(content, span.end):
+            continue  # It is the first word of a passphrase, which the scanner has read whole.
         # The label of a password in a URL is the user, which reveals nothing.
         is_doubtful = _kind_of(span.label) is _Key.DOUBTFUL and not content.startswith("@", span.end)
         if _is_password(value, _Key.DOUBTFUL if is_doubtful else _Key.CONSPICUOUS):

@@ -131,6 +131,7 @@ def test_a_password_is_found_as_the_program_reads_it(content, password):
     ("content", "output"),
     [
         ("password: correct horse battery", "that is correct"),
+        ("password = correct horse battery", "that is correct"),
         ("password:\nhost: primary", "the primary host"),
         ("database:\n  password: x\n[settings]\n<servers>", "database: [settings] <servers>"),
         ("password_file: /etc/app/pw\npassword_policy: strict", "/etc/app/pw is strict"),

@@ -49,11 +49,11 @@ class LogFile:
                 yield _entry(status.st_ino, end, at_ms, line)
 
     def _open(self) -> BinaryIO:
-        """Open the file, unless it is a link: every role that reads logs would see its target."""
-        descriptor = self._path.open_descriptor(os.O_RDONLY | os.O_NOFOLLOW)
+        """Open the file. In a shared directory, a hard link could show any file to the roles that read logs."""
+        descriptor = self._path.open_descriptor(os.O_RDONLY)
         if os.fstat(descriptor).st_nlink > 1:
             os.close(descriptor)
-            raise OSError(f"{self._path} is a hard link")
+            raise OSError(f"{self._path} is a hard link. Replace it by a copy")
         return open(descriptor, "rb")
 
 

@@ -22,6 +22,7 @@ from clussvc.resources.types.postgresql.config.manager import ConfigManager
 from clussvc.resources.types.postgresql.config.node_files import restore_node_files
 from clussvc.resources.types.postgresql.replication.upstream import ReplicaServer
 from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.client_gate import gate_of
 from clussvc.resources.types.postgresql.server.origin import (
     Origin,
@@ -224,6 +225,9 @@ class ServerProcess:
         summary = textwrap.shorten(masking.redactor().redact(reason), REASON_LENGTH_MAX, placeholder="...")
         if shortage := data.space_shortage(self._layout.data):
             return f"{summary}. {shortage}"
+        for location in data_sets.links_in(self._layout.data).values():
+            if problem := data_sets.location_problem(self._layout.user, location):
+                return f"{summary}; {problem}"
         command = self._upstream.discard_command() if self.settings.origin.is_own else ""
         if not command or not data.may_be_damaged(self._log.tail()):
             return reason

@@ -187,3 +187,13 @@ def test_a_program_of_root_in_a_users_directory_causes_a_warning(driver, top):
 
     (logged,) = driver.received(ResourceLogged)
     assert f"{top}/app belongs to another user. Set its property User" in logged.text
+
+
+def test_a_checkpoint_that_the_user_has_replaced_does_not_recommend_the_target(top):
+    path = str(top / "app/current")
+    point_current_at(top, top / "private")
+
+    reason = archives.describe([path])[path]
+
+    assert f"is a symbolic link of the user {USER}" in reason
+    assert "private" not in reason
