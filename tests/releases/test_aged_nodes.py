@@ -51,6 +51,16 @@ def test_only_the_node_of_0_4_0_loses_its_lease(directory: Path, monkeypatch: py
         assert incarnations(cluster, current)[current.name] == before[current.name]
 
 
+def beside_the_release(directory: Path) -> Path:
+    """Offer this checkout as a package does: the running release still finds its own version installed."""
+    metadata = directory / "clussvc-0.4.0.dev0.dist-info/METADATA"
+    metadata.parent.mkdir(parents=True)
+    metadata.write_text("Metadata-Version: 2.1\nName: clussvc\nVersion: 0.4.0.dev0\n")
+    for package in ("clussvc", "cluster_cli", "resource_scripts"):
+        (directory / package).symlink_to(REPOSITORY / package)
+    return directory
+
+
 def test_a_node_beyond_the_limit_is_upgraded_in_place(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As the only voter, it has needed no acknowledgements so far."""
     aged = AgedServices(directory / "other-ages", monkeypatch)
@@ -64,7 +74,7 @@ def test_a_node_beyond_the_limit_is_upgraded_in_place(directory: Path, monkeypat
         before = incarnations(cluster, first)
 
         installed.unlink()
-        installed.symlink_to(REPOSITORY)
+        installed.symlink_to(beside_the_release(directory / "new"))
         assert "kept running" in cluster.command("node", first.name, "/restart")
         cluster.join(second, *cluster.tokens())
         cluster.wait_all_up()

@@ -141,7 +141,7 @@ class GenericApplication(ResourceType):
         write_files(self.resource, values)
         settings.limit_resources(self.resource)
         program, *arguments = self._argv()
-        settings.warn_if_exposed(self.resource, program)
+        settings.warn_if_exposed(self.resource, [program, *arguments])
         self._process = self.resource.start_process(
             [_locate(values, program), *arguments],
             privileged_ports=values.get(settings.PRIVILEGED_PORTS) == 1,

@@ -142,7 +142,7 @@ class ScheduledTask(ResourceType):
             )
         if problems := self.ready({name: self._text(name) for name in ("CommandLine", "User")}):
             raise ClusterError("not-ready", "; ".join(problems))
-        warn_if_exposed(self.resource, shlex.split(self._text("CommandLine"))[0])
+        warn_if_exposed(self.resource, shlex.split(self._text("CommandLine")))
         schedule, now = CronSchedule(self._text("Schedule"), self._text("TimeZone")), datetime.now(UTC)
         last, outcome = _parse_last_run(self._text(LAST_RUN))
         if last is None:

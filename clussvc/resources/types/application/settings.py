@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import signal
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.linux.guarded import GuardedPath
@@ -23,6 +23,7 @@ from clussvc.model.user_input.programs import (
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.application import checks
+from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.base import Resource, values_of
 
 Values = Mapping[str, PropertyValue]
@@ -128,15 +129,15 @@ def cpu_percent(values: Values) -> int:
     return percent
 
 
-def warn_if_exposed(resource: Resource, program: str) -> None:
-    """Log a warning if a program runs as root, although another user can replace it or its working directory."""
+def warn_if_exposed(resource: Resource, argv: Sequence[str]) -> None:
+    """Log a warning if a program runs as root, although another user can replace it, its script or its directory."""
     values = values_of(resource)
     if account_of(values)[0] not in ("", "root", "0"):
         return
-    paths = [in_directory(values, "")]
-    if "/" in program:
-        paths.append(in_directory(values, program))
-    for path in paths:
+    directory = in_directory(values, "")
+    program = in_directory(values, argv[0]) if "/" in argv[0] else ""
+    script = script_of(argv, directory, environment_of(values).get("PATH"))
+    for path in filter(None, (directory, program, script)):
         if exposure := GuardedPath(path).exposure():
             resource.log_warning(f"the program runs as root and uses {path}, but {exposure}. Set its property User")
             return

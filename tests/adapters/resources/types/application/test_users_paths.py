@@ -180,8 +180,10 @@ def test_loader_variables_reach_neither_root_nor_a_command_line():
     assert "secret" not in " ".join(launch.argv)
 
 
-def test_a_program_of_root_in_a_users_directory_causes_a_warning(driver, top):
-    app = spec("app", "Generic Application", CommandLine="sleep 1000", CurrentDirectory=str(top / "app"))
+@pytest.mark.parametrize(("line", "directory"), [("sleep 1000", "app"), ("sh {top}/app/run.sh", "public")])
+def test_a_program_of_root_in_a_users_directory_causes_a_warning(driver, top, line, directory):
+    (top / "app/run.sh").write_text("exec sleep 1000")
+    app = spec("app", "Generic Application", CommandLine=line.format(top=top), CurrentDirectory=str(top / directory))
 
     driver.online(app)
 
