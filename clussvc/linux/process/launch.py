@@ -1,7 +1,8 @@
 """The last steps before a user's program is executed, which must not be taken as root.
 
-Root would enter a directory that the user cannot reach, and its wrappers would load the user's libraries. env(1) takes
-these steps after the change of user. It gets the values from its environment, because a command line is public.
+Root would enter a directory that the user cannot reach, and its wrappers would load the user's libraries. setpriv(1)
+still has root's capabilities when it executes the next program, so it would follow the user's link to any file. env(1)
+takes these steps afterwards. It gets the values from its environment, because a command line is public.
 """
 
 from __future__ import annotations
@@ -48,7 +49,8 @@ class Launch:
             removals = [f"--unset={_HIDDEN}{name}" for name in names]
             assignments = [f"{name}=${{{_HIDDEN}{name}}}" for name in names]
             options.append(f"--split-string={' '.join(removals + assignments)}")
-        if not options:
+        program = GuardedPath(self.directory, self.argv[0])
+        if not options and not ("/" in self.argv[0] and program.exposure()):
             return self
         self._require_program()
         return Launch(argv=[ENV, *options, *_as_operand(self.argv)], directory=directory, environment=environment)

@@ -114,6 +114,14 @@ def test_root_does_not_enter_a_directory_for_the_program(driver, top, target):
     assert f"{top}/app/current is a symbolic link of the user {USER}" in failure_of(driver, program(top, READ_NOTE))
 
 
+def test_a_private_program_of_root_is_not_executed_through_the_users_link(driver, top):
+    shutil.copy("/bin/sleep", top / "private/inner/sleep")
+    point_current_at(top, top / "private/inner")
+    app = spec("app", "Generic Application", CommandLine=f"{top}/app/current/sleep 1000", User=USER)
+
+    assert "Permission denied" in failure_of(driver, app)
+
+
 def test_a_third_users_link_to_the_programs_private_directory_works(driver, top):
     (top / "app/releases").chmod(0o700)
     os.lchown(top / "app/current", 65_534, -1)
