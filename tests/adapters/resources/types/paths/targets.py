@@ -89,7 +89,7 @@ class Targets(contextlib.ExitStack):
             self._listeners[listener] = twin
         else:
             twin.write_text(f"{MARKER}\n")
-        twin.chmod(mode | kind & 0o111)
+        twin.chmod(mode | kind & 0o111 & mode >> 2)  # Only who may read it may execute it.
 
     def watch(self):
         """Start watching. Nothing may be added afterwards."""
