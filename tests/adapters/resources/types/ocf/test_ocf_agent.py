@@ -378,9 +378,12 @@ def test_redis_keeps_running_while_it_turns_its_agent_away(driven: Driver, agent
     client, calls = tmp_path / "client", tmp_path / "calls"
     client.write_text(f"#!/bin/sh\necho >>{calls}; [ $(wc -l <{calls}) -gt 4 ] || echo {answer}\n")
     client.chmod(0o755)
-    values = agent(metadata(parameters='<parameter name="client_bin"/><parameter name="config"/>'))
+    (tmp_path / "redis.conf").touch()
+    (tmp_path / "redis.sock").touch()
+    given = {"client_bin": str(client), "config": str(tmp_path / "redis.conf"), "rundir": str(tmp_path)}
+    values = agent(metadata(parameters="".join(f'<parameter name="{name}"/>' for name in given)))
     (tmp_path / "ocf/resource.d/test/own").rename(tmp_path / "ocf/resource.d/test/redis")
-    made = spec("a", "OCF Agent", **values | {"Agent": "ocf:test:redis"}, client_bin=str(client), config="/dev/null")
+    made = spec("a", "OCF Agent", **values | {"Agent": "ocf:test:redis"}, **given)
     assert ResourceState.ONLINE is driven.online(replace(made, looks_alive_interval_ms=50)).state
 
     (tmp_path / "state").unlink()
