@@ -20,10 +20,9 @@ PRINTED = re.compile(r"\.(output|stderr|stdout)\b|last_output\(|describe_error\(
 
 
 @pytest.fixture(autouse=True)
-def forget():
-    yield
-    masking.know_properties("app")
-    masking.protect_request(None)
+def fresh_process(monkeypatch):
+    """Other tests run jobs and hooks in this process, which then remembers their requests."""
+    monkeypatch.setattr(masking, "_known", masking._Knowledge())
 
 
 def know(values, *marked):

@@ -253,6 +253,8 @@ class NFSShare(NfsType):
             return False
         if present.keys() != {each.name for each in self._exports}:
             self._apply(self._assign(self._available_shares()))
+        elif len(present) < len(shares):
+            self._warn_of_missing(shares, present)  # A link may have taken the place of a missing directory.
         if self._unsaved is not None:
             with contextlib.suppress(ClusterError):
                 self._unsaved.save()
@@ -342,12 +344,15 @@ class NFSShare(NfsType):
                 if reason := path.redirection():
                     raise ClusterError("unsafe-path", reason)
                 raise ClusterError("folder-not-found", f"there is no directory {path}: create it, or correct the path")
+        self._warn_of_missing(shares, present)
+        return present
+
+    def _warn_of_missing(self, shares: Mapping[str, GuardedPath], present: Mapping[str, GuardedPath]) -> None:
         gone = ", ".join(
             f"{path.redirection() or path} (/{name})" for name, path in shares.items() if name not in present
         )
         warning = gone and f"these directories are gone, and will be exported when they return: {gone}"
         update_warning(self.resource, "folders", warning)
-        return present
 
     def _assign(self, shares: Mapping[str, Path]) -> tuple[Export, ...]:
         if self._domain is not None:

@@ -102,6 +102,7 @@ def test_an_export_that_a_user_redirects_is_withdrawn(site, home):
     share = site.online(site.resource("NFS Share", looks_alive_interval_ms=100, **values))
 
     (home / "inner").rmdir()
+    site.driver.wait(WarningChanged, lambda each: "these directories are gone" in each.text)
     link = users_link(home / "inner", site.disk / "roots")
 
     site.driver.wait(WarningChanged, lambda each: f"{link} is a symbolic link" in each.text)
