@@ -47,7 +47,8 @@ class StandaloneMonitor:
         self.directory = directory
         self.reports: list[MonitorReport] = []
         self._wait_s = wait_s
-        self._reports: queue.SimpleQueue[MonitorReport] = queue.SimpleQueue()
+        # A SimpleQueue can block for ever if its short timeout passes while the process stalls.
+        self._reports: queue.Queue[MonitorReport] = queue.Queue()
         self.host = MonitorClient(command, directory, self._reports.put, hang_ms=hang_ms)
         self._renewing = threading.Event()
         self._renewer = threading.Thread(target=self._renew, daemon=True)
