@@ -25,7 +25,7 @@ when the node loses its lease. This one does not, because its state file would s
 These functions run as root. Another user can replace anything in that user's directories by a link to a file of root,
 so reach files through the methods of ``resource.path_on_disk(...)``, which refuse that, and not through ``os``,
 ``shutil`` or a plain ``Path``. Without a resource, use ``clussvc.plugin.paths.GuardedPath``. Run programs that use such
-files with ``user=``.
+files as that user.
 
 This script simulates a service whose state is a file. Its properties make it fail or hang on request:
 
