@@ -36,9 +36,22 @@ class Launch:
 
         Raises ClusterError(``program-not-found``), and FileNotFoundError as a failed start would.
         """
+        has_loader_variables = any(map(_LOADER_VARIABLE.fullmatch, self.environment))
+        is_directory_exposed = bool(GuardedPath(self.directory).exposure(contents=False))
+        is_program_exposed = "/" in self.argv[0] and bool(GuardedPath(self.directory, self.argv[0]).exposure())
+        if not (has_loader_variables or is_directory_exposed or is_program_exposed):
+            return self
+        self._require_program()
+        return self.through_env(enters_directory=is_directory_exposed)
+
+    def through_env(self, *, enters_directory: bool) -> Launch:
+        """Return an equivalent in which env sets the loader's variables and finds the program.
+
+        Raises ClusterError(``program-not-found``).
+        """
         options = []
         directory = self.directory
-        if GuardedPath(directory).exposure(contents=False):
+        if enters_directory:
             options.append(f"--chdir={directory}")
             directory = "/"
         environment = dict(self.environment)
@@ -49,10 +62,6 @@ class Launch:
             removals = [f"--unset={_HIDDEN}{name}" for name in names]
             assignments = [f"{name}=${{{_HIDDEN}{name}}}" for name in names]
             options.append(f"--split-string={' '.join(removals + assignments)}")
-        program = GuardedPath(self.directory, self.argv[0])
-        if not options and not ("/" in self.argv[0] and program.exposure()):
-            return self
-        self._require_program()
         return Launch(argv=[ENV, *options, *_as_operand(self.argv)], directory=directory, environment=environment)
 
     def _require_program(self) -> None:
@@ -70,7 +79,12 @@ def _as_operand(argv: Sequence[str]) -> Sequence[str]:
     """Keep env from taking a program for an assignment or an option. Without options, setpriv only executes it."""
     if "=" not in argv[0] and not argv[0].startswith("-"):
         return argv
+    return through_setpriv(argv)
+
+
+def through_setpriv(argv: Sequence[str], options: Sequence[str] = ()) -> Sequence[str]:
+    """Prefix a command with the system's setpriv, whatever its PATH is. Raises ClusterError(``program-not-found``)."""
     setpriv = shutil.which("setpriv")
     if setpriv is None:
         raise ClusterError("program-not-found", f"running {argv[0]} needs the program setpriv (package util-linux)")
-    return [setpriv, "--", *argv]
+    return [setpriv, *options, "--", *argv]

@@ -1,7 +1,7 @@
 """Running programs as another user, with other resource limits (ulimit), or with their own host name.
 
 A program started as another user keeps none of root's privileges. It gets that user's groups, no capabilities, and an
-environment that inherits only the locale, the time zone and PATH from the monitor. setpriv(1) and prlimit(1) arrange
+environment that inherits only the locale, the time zone, PATH and the node's name. setpriv(1) and prlimit(1) arrange
 that and then exec the program, so dropping privileges needs no setuid call in the monitor itself.
 """
 
@@ -28,7 +28,7 @@ LIMITS: Final[Mapping[str, int]] = {
 }
 """Open files, processes of the user, locked memory, core dumps and stack. The last three are in bytes."""
 
-_INHERITED_VARIABLES: Final = re.compile(r"PATH|TZ|LANG|LANGUAGE|LC_\w+")
+_INHERITED_VARIABLES: Final = re.compile(r"PATH|TZ|LANG|LANGUAGE|LC_\w+|CLUSSVC_NODE")
 _CAP_SYS_RESOURCE: Final = 24
 _NO_ACCOUNT: Final = "(a user id without an account)"
 _ID_MAX: Final = 2**32 - 2

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import pwd
 import tempfile
 import threading
 import time
@@ -14,6 +12,8 @@ from typing import Final, NoReturn, cast
 
 from clussvc import masking
 from clussvc.linux.guarded import GuardedPath
+from clussvc.linux.process.launch import Launch, through_setpriv
+from clussvc.linux.process.run_as import RunAs
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import ResourceSpec
@@ -69,16 +69,18 @@ class ProbedResource:
         folder: str = "/",
         environment: Mapping[str, str] | None = None,
         user: str | int = "",
+        group: str | int = "",
         **_: object,
     ) -> FinishedCommand:
         """Run a command like ``Resource.run``. Any process that it leaves behind is killed."""
-        prefix = ["env", f"--chdir={folder}", "--"]
-        if user != "":
-            account = pwd.getpwuid(int(user)) if str(user).isdecimal() else pwd.getpwnam(str(user))
-            identity = (f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}", "--init-groups")
-            prefix = ["setpriv", *identity, *prefix, f"HOME={account.pw_dir}", f"USER={account.pw_name}"]
+        run_as = RunAs(user=user, group=group)
+        variables = {**run_as.environment(), **(environment or {})}
+        launch = Launch(argv=list(map(str, words)), directory=folder, environment=variables)
+        launch = launch.through_env(enters_directory=True)
+        identity = run_as.setpriv_options()
+        argv = through_setpriv(launch.argv, identity) if identity else launch.argv
         limit_ms = max(1, min(limit_ms, round(1000 * (self._deadline_s - time.monotonic()))))
-        result = run_command([*prefix, *map(str, words)], {**os.environ, **(environment or {})}, limit_ms)
+        result = run_command(argv, launch.environment, limit_ms)
         return FinishedCommand(
             status=result.status, output=(result.output + result.errors).decode(errors="replace").strip()
         )

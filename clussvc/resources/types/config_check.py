@@ -16,6 +16,7 @@ from typing import Any, Final, Protocol
 from clussvc import masking
 from clussvc.linux.guarded import GuardedPath, trees
 from clussvc.linux.process.launch import Launch
+from clussvc.linux.process.run_as import RunAs
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
@@ -111,7 +112,8 @@ class Trial:
 
         The result has ``status`` and ``output``. All commands together have 8 s.
         """
-        variables = {**os.environ, **(environment or {})}
+        identity = _identity(user)
+        variables = {**RunAs(user=user).environment(), **(environment or {})}
         launch = Launch(argv=list(map(str, words)), directory=str(folder or self.folder), environment=variables)
         # A checker that AppArmor confines needs a rule for its output too, so keep that with its other files.
         with tempfile.TemporaryFile(dir=self.folder) as output:  # unguarded: its parent is root's
@@ -126,7 +128,7 @@ class Trial:
                     stdout=output,
                     stderr=output,
                     start_new_session=True,
-                    **_identity(user),
+                    **identity,
                 )
             except OSError as error:
                 raise ClusterError(CANNOT_CHECK, f"{words[0]} cannot be run: {error.strerror}") from error

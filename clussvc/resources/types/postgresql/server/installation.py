@@ -11,6 +11,7 @@ from typing import Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.host.distribution import Distribution, Family
+from clussvc.linux.process.run_as import RunAs
 
 VERSION_TIMEOUT_S: Final = 5.0
 _NOBODY: Final = 65_534
@@ -63,6 +64,7 @@ def _major_version(server: GuardedPath) -> str:
                 timeout=VERSION_TIMEOUT_S,
                 check=True,
                 cwd="/",
+                env=RunAs(user=account or "").environment(),
                 user=account,
                 group=account,
                 extra_groups=None if account is None else [],

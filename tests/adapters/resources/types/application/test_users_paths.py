@@ -3,9 +3,12 @@
 import base64
 import hashlib
 import os
+import pwd
 import shutil
 import tempfile
+import time
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,8 +18,10 @@ from clussvc.linux.process.launch import Launch
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import CheckpointSpec, ResourceLogged
 from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.states import ResourceState
 from clussvc.resources.sdk.jobs import Job
+from clussvc.resources.sdk.probing import ProbedResource
 from clussvc.resources.types.config_check import Trial
 from clussvc.service.queries.resource_logs.log_file import LogFile
 from tests.adapters.resources.conftest import spec, wait_until
@@ -131,7 +136,7 @@ def test_a_third_users_link_to_the_programs_private_directory_works(driver, top)
     wait_until((top / "app/seen").exists, "the program runs in its directory")
 
 
-def test_jobs_and_checkers_enter_a_directory_as_their_user(top):
+def test_jobs_checkers_and_probes_enter_a_directory_as_their_user(top):
     point_current_at(top, top / "private/inner")
     directory = str(top / "app/current")
     trial = Trial(ConfigCheck(name="app", type="Any", values={}), top / "public")
@@ -139,9 +144,10 @@ def test_jobs_and_checkers_enter_a_directory_as_their_user(top):
     results = [
         Job(values={}, progress=print).run(["cat", "note"], user=USER, directory=directory),
         trial.run(["cat", "note"], user=USER, folder=directory),
+        probed(top).run(["cat", "note"], user=USER, folder=directory),
     ]
 
-    assert [(result.status, "Permission denied" in result.output) for result in results] == [(125, True)] * 2
+    assert [(result.status, "Permission denied" in result.output) for result in results] == [(125, True)] * 3
 
 
 def test_a_job_still_reports_a_missing_program(top):
@@ -207,3 +213,55 @@ def test_a_checkpoint_that_the_user_has_replaced_does_not_recommend_the_target(t
 
     assert f"is a symbolic link of the user {USER}" in reason
     assert "private" not in reason
+
+
+def probed(top):
+    probe = ResourceProbe(resource="app", name="app", type="Any", group_name="G", values={})
+    return ProbedResource(probe, "NODE1", top / "public", time.monotonic() + 60)
+
+
+@pytest.fixture(params=["job", "checker", "probe"])
+def run(request, top):
+    """Each way in which a type runs a command as its user outside the monitor."""
+    runners = {
+        "job": Job(values={}, progress=print),
+        "checker": Trial(ConfigCheck(name="app", type="Any", values={}), top / "public"),
+        "probe": probed(top),
+    }
+    return partial(runners[request.param].run, user=USER)
+
+
+def write_script(path, line):
+    path.write_text(f"#!/bin/sh\n{line}\n")
+    path.chmod(0o755)
+
+
+def test_root_does_not_search_the_programs_path_for_its_own_tools(run, top):
+    for tool in ("setpriv", "env"):
+        write_script(top / "app" / tool, "echo replaced")
+
+    result = run(["id", "-un"], environment={"PATH": f"{top}/app:/usr/bin"})
+
+    assert result.output == USER
+
+
+def test_root_does_not_load_the_programs_libraries(run, top):
+    """The loader complains once in each program that gets the variable."""
+    result = run(["true"], environment={"LD_PRELOAD": f"{top}/app/missing.so"})
+
+    assert result.output.count("missing.so") == 1
+
+
+def test_the_user_does_not_get_the_environment_of_the_service(run, monkeypatch):
+    monkeypatch.setenv("SERVICE_TOKEN", "private")
+
+    variables = run(["env"]).output.splitlines()
+
+    assert "SERVICE_TOKEN=private" not in variables
+    assert f"HOME={pwd.getpwnam(USER).pw_dir}" in variables
+
+
+def test_a_command_may_have_an_equals_sign_in_its_path(run, top):
+    write_script(top / "app/build=42", "echo right")
+
+    assert run([f"{top}/app/build=42", "echo", "wrong"]).output == "right"
