@@ -23,6 +23,7 @@ import msgspec
 
 from clussvc import masking
 from clussvc.framing import FrameTooLongError, read_frame
+from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.quorum.devices.type_protocol import (
@@ -82,7 +83,7 @@ class QuorumTypeServer:
         self._socket = connection
         self._find = find
         self._sending = threading.Lock()
-        self._requests: queue.SimpleQueue[TypeRequest | None] = queue.SimpleQueue()
+        self._requests: TimedQueue[TypeRequest | None] = TimedQueue()
         self._arbitration: Arbitrate | None = None
         self._type: QuorumType | None = None
         self._storage: Storage | None = None
@@ -96,7 +97,7 @@ class QuorumTypeServer:
             holds = self._arbitration if self._storage is not None else None
             silence_s = holds.silence_ms / 1000 if holds is not None else IDLE_S
             try:
-                request = self._requests.get(timeout=silence_s)
+                request = self._requests.get(timeout_s=silence_s)
             except queue.Empty:
                 if holds is None:
                     return 0

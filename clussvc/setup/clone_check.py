@@ -12,6 +12,7 @@ from typing import Final
 
 from clussvc.comms.presence import PresenceProber
 from clussvc.linux.files import read_or_empty, write_atomically
+from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_config import NodeConfig
 
@@ -48,11 +49,11 @@ def refuse_clone(file: NodeConfig) -> None:
 
 
 def _find_original(file: NodeConfig) -> str:
-    answers: queue.SimpleQueue[str] = queue.SimpleQueue()
+    answers: TimedQueue[str] = TimedQueue()
     read_key = (file.keys / "heartbeat.key").read_bytes
     prober = PresenceProber(file.node_id, file.addresses, key=read_key, on_original=answers.put)
     try:
-        return answers.get(timeout=ANSWER_TIMEOUT_S) if prober.start() else ""
+        return answers.get(timeout_s=ANSWER_TIMEOUT_S) if prober.start() else ""
     except queue.Empty:
         return ""
     finally:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.fencing.self_fence import fence_self, parse_methods
+from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, MonitorReport, TerminateEverything
@@ -100,14 +101,14 @@ def terminate_resources(run: Path, wait_s: float) -> str:
 
 def _terminate_leftovers(directory: Path) -> str:
     """Terminate the leftovers of the monitor with this directory. Returns a description of any failure."""
-    reports: queue.SimpleQueue[MonitorReport] = queue.SimpleQueue()
+    reports: TimedQueue[MonitorReport] = TimedQueue()
     host = MonitorClient((sys.executable, "-m", "clussvc.service.monitor_main"), directory, reports.put)
     try:
         host.start()
         host.send(TerminateEverything(ticket=1, why="its service has ended"))
         deadline_s = time.monotonic() + TERMINATE_S
         while True:
-            match reports.get(timeout=max(deadline_s - time.monotonic(), 0)):
+            match reports.get(timeout_s=deadline_s - time.monotonic()):
                 case EverythingTerminated(left=left):
                     return f"the leftovers of {', '.join(left)} cannot be terminated" if left else ""
                 case MonitorDied(why=reason):

@@ -10,6 +10,7 @@ import queue
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import SyncSetAnswered
@@ -28,17 +29,17 @@ class SyncSetClient:
         """``send`` forwards resource, ticket, term, nodes, timeline and read quorum to the service."""
         self._send = send
         self._tickets = itertools.count(1)
-        self._waiting: dict[int, queue.SimpleQueue[SyncSetAnswered | None]] = {}
+        self._waiting: dict[int, TimedQueue[SyncSetAnswered | None]] = {}
 
     def request(
         self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0, read_quorum: int = 0
     ) -> Copies:
         """Send a request and wait for the reply; see ``Resource.tell_copies``."""
-        ticket, answers = next(self._tickets), queue.SimpleQueue[SyncSetAnswered | None]()
+        ticket, answers = next(self._tickets), TimedQueue[SyncSetAnswered | None]()
         self._waiting[ticket] = answers
         self._send(resource, ticket, term, None if nodes is None else tuple(sorted(nodes)), timeline, read_quorum)
         try:
-            answer = answers.get(timeout=REPLY_TIMEOUT_S)
+            answer = answers.get(timeout_s=REPLY_TIMEOUT_S)
         except queue.Empty:
             raise ClusterError(
                 "outcome-unknown", f"the replicated log has not replied for {REPLY_TIMEOUT_S:.0f} s", retryable=True

@@ -47,7 +47,6 @@ class StandaloneMonitor:
         self.directory = directory
         self.reports: list[MonitorReport] = []
         self._wait_s = wait_s
-        # A SimpleQueue can block for ever if its short timeout passes while the process stalls.
         self._reports: queue.Queue[MonitorReport] = queue.Queue()
         self.host = MonitorClient(command, directory, self._reports.put, hang_ms=hang_ms)
         self._renewing = threading.Event()

@@ -7,10 +7,10 @@ nothing more even if its current system call returns much later. Running calls a
 :mod:`clussvc.resources.monitor.calls.active_calls`.
 
 An abort can arrive between any two function calls, and would leave an Event, a Condition or a Future locked. Calls
-therefore share only plain locks in ``with`` blocks and SimpleQueues with the monitor's threads. A system call and the
-record of it, such as closing a descriptor and forgetting its number, run together in ``without_abort``. If a finalizer
-happens to be running, it swallows the exception. The aborted call then continues, but it may not start any process, and
-the exception is raised again the next time it sleeps in ``Call.pause``.
+therefore share only plain locks in ``with`` blocks, SimpleQueues and TimedQueues with the monitor's threads. A system
+call and the record of it, such as closing a descriptor and forgetting its number, run together in ``without_abort``. If
+a finalizer happens to be running, it swallows the exception. The aborted call then continues, but it may not start any
+process, and the exception is raised again the next time it sleeps in ``Call.pause``.
 """
 
 from __future__ import annotations

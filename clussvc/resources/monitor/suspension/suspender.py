@@ -18,6 +18,7 @@ from clussvc.linux.process.cgroups import ControlGroup, is_frozen_process
 from clussvc.linux.process.procfs import cgroup_of, describe_state
 from clussvc.linux.process.tree import ProcessSelector, command_name, list_processes
 from clussvc.linux.syscalls import boottime_ms, monotonic_ms
+from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.resources.monitor.process.cgroups import MonitorCgroups
@@ -45,7 +46,7 @@ class Suspender:
     def __init__(self, pool: CallPool, cgroups: MonitorCgroups) -> None:
         self._pool = pool
         self._cgroups = cgroups
-        self._returned: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._returned: TimedQueue[None] = TimedQueue()
         self._deadline_ms = 0
         self._has_shared_mounts = False
 
@@ -82,9 +83,9 @@ class Suspender:
         failed: set[ResourceId] = set()
         while running := [steps for steps in running if self._advance(steps, failed)]:
             with contextlib.suppress(queue.Empty):
-                self._returned.get(timeout=FREEZE_POLL_S)
+                self._returned.get(timeout_s=FREEZE_POLL_S)
                 while True:
-                    self._returned.get_nowait()
+                    self._returned.get(timeout_s=0)
         # A unit that failed may not have reached the step that moves its processes into their control groups.
         frozen = [slots for slots in new if failed.isdisjoint(slot.spec.resource for slot in slots)]
         self._cgroups.hold_sockets([slot.spec.resource for slots in frozen for slot in slots])

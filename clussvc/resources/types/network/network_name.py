@@ -21,6 +21,7 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
+from clussvc.linux.timed_queue import TimedQueue
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
@@ -174,7 +175,7 @@ class NetworkName(ResourceType):
         self._lock = threading.Lock()
         self._fatal_error: ClusterError | None = None
         """The error that keeps the name from coming online."""
-        self._reloads: list[queue.SimpleQueue[ClusterError | None]] = []
+        self._reloads: list[TimedQueue[ClusterError | None]] = []
         """Queues in which reloads wait for the outcome of the next publication."""
         self._thread: threading.Thread | None = None
         self._noted_addresses: tuple[str, ...] = ()
@@ -266,13 +267,13 @@ class NetworkName(ResourceType):
         if NetworkName.info.needing_restart(changed):
             self._check_next_name()
             return False
-        outcome: queue.SimpleQueue[ClusterError | None] = queue.SimpleQueue()
+        outcome: TimedQueue[ClusterError | None] = TimedQueue()
         with self._lock:
             self._reloads.append(outcome)
         self._wake.set()
         self._start_publishing()
         with contextlib.suppress(queue.Empty):
-            failure = outcome.get(timeout=min(RELOAD_S, self.resource.pending_timeout_ms / 2000))
+            failure = outcome.get(timeout_s=min(RELOAD_S, self.resource.pending_timeout_ms / 2000))
             if failure is not None and (self._required or failure.code == "name-taken"):
                 raise failure
         return True
