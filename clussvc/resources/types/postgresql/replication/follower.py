@@ -103,6 +103,7 @@ class Follower:
         self._switch_until_s = 0.0
         self._is_switching: bool | None = None
         self._latest_session: SqlSession | None = None
+        self._access_updated_for: tuple[SqlSession, bool] | None = None
         self.disrupting = False
         """Whether the thread is in a step that must not be suspended, or has ended in one."""
         self._reset()
@@ -316,6 +317,13 @@ class Follower:
         self._latest_session = session
         return session
 
+    def _update_access(self, session: SqlSession, *, is_primary: bool) -> None:
+        """Apply changed access rules. During a switch, their files are read only for a new session or role."""
+        if self._is_switching and self._access_updated_for == (session, is_primary):
+            return
+        self._process.configuration.update_access(session, is_primary=is_primary)
+        self._access_updated_for = (session, is_primary)
+
     def _follow(self, session: SqlSession, *, moved: bool) -> None:
         """Poll the replication state, restart a stuck WAL receiver, and put the streamed timeline into
         application_name.
@@ -323,7 +331,7 @@ class Follower:
         The primary counts the replica's acknowledgements only once the name holds the primary's timeline.
         """
         ((is_primary, timeline, pid, replayed),) = session.query("execute follows")
-        self._process.configuration.update_access(session, is_primary=is_primary == "t")
+        self._update_access(session, is_primary=is_primary == "t")
         now_s = time.monotonic()
         if is_primary != "t" and is_standby_cluster(self._resource.properties):
             self._followed_s, self._local.is_streaming = now_s, bool(timeline)

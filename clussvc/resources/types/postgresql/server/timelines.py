@@ -7,6 +7,7 @@ ancestors, so no server ever switches to it.
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -119,10 +120,19 @@ def fill_gaps(data: GuardedPath, wanted: int, write: Callable[[str, str], None])
     newest = newest_timeline(data)
     text = read_history(data, newest)
     prefixes = {int(entry[1]): text[: entry.start()].rstrip("\n") for entry in _ENTRY.finditer(text)}
+    present = _nonempty_histories(data)
     for timeline in range(2, wanted):
-        if not read_history(data, timeline):
+        if history_name(timeline) not in present:
             write(history_name(timeline), f"{prefixes[timeline]}\n" if prefixes.get(timeline) else PLACEHOLDER)
     return list(range(newest + 1, wanted))
+
+
+def _nonempty_histories(data: GuardedPath) -> set[str]:
+    """Return the names of the history files that have contents. Each failover adds one, so none is opened."""
+    # unguarded: the directory is pinned, and no link in it is followed
+    with (data / "pg_wal").pinned() as directory, os.scandir(directory) as entries:
+        histories = [entry for entry in entries if entry.name.endswith(".history")]
+        return {entry.name for entry in histories if entry.stat(follow_symlinks=False).st_size}
 
 
 def remove_unused_placeholders(data: GuardedPath) -> None:
