@@ -147,9 +147,10 @@ def test_a_device_that_keeps_failing_is_recorded_once(tmp_path: Path) -> None:
     notes = []
     (tmp_path / "fence_test.A.broken").touch()
     made = fences(record=notes.append)
+    level = feeds(tmp_path, "off")[:1]
     for _ in range(2):
         with pytest.raises(ClusterError):
-            made.switch_level_off(feeds(tmp_path, "off")[:1], "NODE2", "a test")
+            made.switch_level_off(level, "NODE2", "a test")
     assert ["off-failed"] == [note.step for note in notes]
 
 
