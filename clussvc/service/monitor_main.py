@@ -54,6 +54,17 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
+def _disregard_signals() -> None:
+    """Install handlers that do nothing. Unlike SIG_IGN, they are not inherited by the processes of resources."""
+    # The service stops this process by closing the connection; a Ctrl-C in its terminal must not stop it first.
+    signal.signal(signal.SIGINT, lambda *_: None)
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    # nohup and a shell's background jobs ignore these, and programs use them to reload and to stop.
+    for number in (signal.SIGHUP, signal.SIGQUIT):
+        if signal.getsignal(number) is signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a monitor until its service is gone. Returns 0 if nothing was left running, and 3 otherwise."""
     options = _parser().parse_args(arguments)
@@ -66,10 +77,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             file=sys.stderr,
         )
         return 2
-    # The service stops this process by closing the connection; a Ctrl-C in its terminal must not stop it first. Use
-    # handlers rather than SIG_IGN, which the processes of resources would inherit.
-    signal.signal(signal.SIGINT, lambda *_: None)
-    signal.signal(signal.SIGTERM, lambda *_: None)
+    _disregard_signals()
     os.set_inheritable(options.fd, False)
     shared_lease = None
     if options.lease_fd is not None:

@@ -291,6 +291,20 @@ def test_a_kill_for_lack_of_memory_is_named_if_a_parent_passes_it_on_later(drive
     assert "status 137, out of memory (MemoryLimit)" in driver.wait_state(app, FAILED).detail
 
 
+def test_a_program_does_not_inherit_the_signals_that_nohup_ignores(tmp_path):
+    """A shell script cannot trap a signal that was ignored at its start, so it would miss every reload."""
+    ignoring = ("sh", "-c", 'trap "" HUP QUIT; exec "$@"', "sh", *COMMAND)
+    driver = Driver(tmp_path / "run", command=ignoring).start()
+    try:
+        driver.online(shell(tmp_path, "echo $$ >pid; exec sleep 1000"))
+        status = Path(f"/proc/{read_pid(tmp_path / 'pid')}/status").read_text()
+    finally:
+        driver.finish()
+
+    ignored = int(status.partition("SigIgn:")[2].split()[0], 16)
+    assert not [number for number in (signal.SIGHUP, signal.SIGQUIT) if ignored >> (number - 1) & 1]
+
+
 def test_files_change_only_with_a_reload_or_a_restart(driver, tmp_path):
     conf, extra = tmp_path / "etc/app.conf", tmp_path / "extra"
     script = "trap 'cat etc/app.conf >seen' HUP; echo $$ >pid; while :; do sleep 1000 & wait; done"
