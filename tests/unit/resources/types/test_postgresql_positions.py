@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.linux.guarded import GuardedPath
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.timelines import (
@@ -80,8 +81,9 @@ def test_gaps_are_filled_with_real_ancestors_and_placeholders(tmp_path):
     wal = tmp_path / "pg_wal"
     wal.mkdir()
     (wal / "00000004.history").write_text(FOURTH)
+    (wal / "00000003.history").touch()  # A crash can leave an empty file.
 
-    assert [5] == fill_gaps(tmp_path, 6, lambda name, text: (wal / name).write_text(text))
+    assert [5] == fill_gaps(GuardedPath(tmp_path), 6, lambda name, text: (wal / name).write_text(text))
     assert [SECOND, PLACEHOLDER, FOURTH, PLACEHOLDER] == [read_history(tmp_path, each) for each in (2, 3, 4, 5)]
 
     remove_unused_placeholders(tmp_path)
