@@ -11,7 +11,7 @@ import errno
 import os
 import stat
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.linux.guarded.permissions import OpenFile, describe_user
@@ -137,6 +137,8 @@ class Walk:
             parent = self.entry.directory.status
             if parent.st_uid not in self._trusted:  # That user could not remove a directory of root with contents.
                 os.chown(directory.pinned, parent.st_uid, parent.st_gid)
+            # The next component is judged by the new owner and mode.
+            self.entry = replace(self.entry, file=OpenFile(directory.descriptor, os.fstat(directory.descriptor)))
 
     # --- what the users of the detours must be able to do -------------------------------------------------------------
 

@@ -237,5 +237,6 @@ def _variants_of(secret: str) -> frozenset[str]:
     variants = {secret, json.dumps(secret)[1:-1], json.dumps(secret, ensure_ascii=False)[1:-1], repr(secret)[1:-1]}
     variants |= {quote(secret, safe="", errors="replace"), unquote(secret), secret.replace("'", "'\\''")}
     variants |= {quote(secret, errors="replace"), quote_plus(secret, errors="replace")}
+    variants |= {ascii(secret)[1:-1], repr(secret.encode(errors="replace"))[2:-1]}
     variants |= {" ".join(secret.split()), secret.replace("\r\n", "\n")}
     return frozenset(each for each in variants if len(each) >= LENGTH_MIN)

@@ -80,7 +80,7 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
     if checks["problems"]:
         problems = " ".join(checks["problems"][:PROBLEMS_SHOWN])
         # Monitors report only texts, some of which have this remedy already.
-        remedy = " Install what is missing, or remove the node from the possible owners."
+        remedy = " Fix that on the node, or remove the node from the possible owners."
         remedy = "" if "possible owners" in problems else remedy
         raise Failed(2, f"{problems}{remedy} Nothing was changed.", "preflight-failed")
     steps: list[tuple[Action, Any]] = [(store_revision, None)]

@@ -232,6 +232,7 @@ class EntryPoints:
         if done:
             slot.poll_timeout_ms = _poll_timeout_ms(instance)
             slot.suspension_obstacle = _suspension_obstacle(slot)
+        if done and changed:
             handle.log_information(f"reloaded without going offline: {', '.join(changed)}")
         elif changed:
             handle.log_information(f"this takes effect when it is next brought online: {', '.join(changed)}")
@@ -438,7 +439,8 @@ def _reload_on_request(slot: ResourceSlot, spec: ResourceSpec, instance: Reloads
             instance.reload_program()
     except ClusterError as error:
         handle.properties = before
-        handle.raise_warning(reload_warning(before.get(RELOAD_REQUEST)), f"it was not reloaded: {error.message}")
+        warning = f"it was not reloaded: {error.message}. Reload it again once that is fixed"
+        handle.raise_warning(reload_warning(before.get(RELOAD_REQUEST)), warning)
     else:
         handle.log_information("it was reloaded on request")
 

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from clussvc.model.security.file_secrets import texts_of_file
-from clussvc.model.security.redaction import Redactor
+from clussvc.model.security.redaction import Redactor, texts_of_property
 
 FORMS = [
     # YAML
@@ -163,3 +163,10 @@ def test_the_time_is_linear(unit):
 
     # Eight times the size would take 64 times as long in quadratic time.
     assert seconds(16_000) < 24 * seconds(2_000) + 0.05
+
+
+@pytest.mark.parametrize("printed", [ascii("Größe-x91-Zq"), repr("Größe-x91-Zq".encode())])
+def test_a_secret_is_masked_with_pythons_escapes_of_other_letters(printed):
+    redactor = Redactor(texts_of_property("Password", "Größe-x91-Zq", is_secret=True))
+
+    assert redactor.redact(printed).endswith("'***'")

@@ -53,7 +53,7 @@ def set_aside(directory: Path, label: str) -> Path:
     kept = kept_path(directory, label)
     if directory.is_symlink() or directory.is_mount():
         problem = f"{directory} is a mount point or a symbolic link, so its data cannot be set aside"
-        raise ClusterError("not-supported", f"{problem}. Keep the data in a directory below it")
+        raise ClusterError("not-supported", f"{problem}. Make {directory.parent} the mount point or the link instead")
     if directory.exists():
         if kept.exists():
             raise ClusterError("data-exists", f"{kept} exists already. Move it away")

@@ -138,9 +138,10 @@ class GenericApplication(ResourceType):
     def online(self) -> None:
         """Write the files, start the program, and wait until its checks pass."""
         values = values_of(self.resource)
+        program, *arguments = self._argv()
+        _require_release(values, [program, *arguments])
         write_files(self.resource, values)
         settings.limit_resources(self.resource)
-        program, *arguments = self._argv()
         settings.warn_if_exposed(self.resource, [program, *arguments])
         self._process = self.resource.start_process(
             [_locate(values, program), *arguments],
@@ -222,6 +223,24 @@ class GenericApplication(ResourceType):
     def _run_check(self, argv: Sequence[str], limit_ms: int) -> Finished:
         program = _locate(values_of(self.resource), argv[0])
         return self.resource.run([program, *argv[1:]], limit_ms=limit_ms, **self._run_options())
+
+
+def _require_release(values: Values, argv: Sequence[str]) -> None:
+    """Raise ClusterError if CurrentDirectory is missing, and with it the program or its script.
+
+    Writing the configuration files would create a directory where the link to a release belongs.
+    """
+    directory = in_directory(values, "")
+    written = {in_directory(values, file.path) for _, file in files_in(values)}
+    if not written or os.path.lexists(directory):  # unguarded: nothing is opened
+        return
+    search_path = settings.environment_of(values).get("PATH")
+    needed = {script_of(argv, directory, search_path)}
+    if not shutil.which(_locate(values, argv[0]), path=search_path):
+        needed.add(in_directory(values, argv[0]))
+    if any(path.startswith(f"{directory}/") for path in needed - written):
+        problem = f"there is no directory {directory!r} on this node"
+        raise ClusterError("folder-not-found", f"{problem}. Install the program there, or correct CurrentDirectory")
 
 
 def _locate(values: Values, program: str) -> str:

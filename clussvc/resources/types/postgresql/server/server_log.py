@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from clussvc import masking
-from clussvc.linux.guarded import GuardedPath
+from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.resources.type_info import PropertyInfo
@@ -42,7 +42,7 @@ class ServerLog:
         self._user = user
         self._path = text_property(self._resource, "LogFile")
         if self._path and (problem := self._problem(user)):
-            self._resource.raise_warning("log", f"LogFile cannot be written: {problem}. Give {user} access to it")
+            self._resource.raise_warning("log", f"LogFile cannot be written: {problem}")
             self._path = ""
         else:
             self._resource.clear_warning("log")
@@ -60,14 +60,21 @@ class ServerLog:
             return ""
 
     def _problem(self, user: str) -> str:
+        """Return why the server cannot write to the file, with the remedy; empty if it can."""
         directory = GuardedPath(self._path).parent
+        remedy = f"Give {user} access to it"
         try:
             if not directory.exists():
                 directory.mkdir(mode=0o755)
                 directory.give_to(user)
             if GuardedPath(self._path).is_fifo():
-                return f"{self._path} is a FIFO, which would block the server"
-        except OSError as error:
+                return f"{self._path} is a FIFO, which would block the server. Remove it"
+            if redirection := GuardedPath(self._path).redirection():
+                remedy = redirection
+        except UnsafePathError as error:
             return str(error)
+        except OSError as error:
+            return f"{error}. {remedy}"
         done = self._resource.run(["sh", "-c", _APPEND, self._path, "true"], user=user)
-        return done.output.rpartition(": 1: ")[2] if done.status else ""
+        cause = done.output.rpartition(": 1: ")[2]
+        return f"{cause}. {remedy}" if done.status else ""

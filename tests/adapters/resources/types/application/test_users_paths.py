@@ -265,3 +265,28 @@ def test_a_command_may_have_an_equals_sign_in_its_path(run, top):
     write_script(top / "app/build=42", "echo right")
 
     assert run([f"{top}/app/build=42", "echo", "wrong"]).output == "right"
+
+
+def test_all_new_directories_in_the_users_directory_are_the_users(driver, top):
+    driver.online(program(top, ConfigFiles=(file("a/b/c/app.conf", "new"),)))
+    archives.unpack(top / "app/current/d/e/f/note", archives.pack(top / "app/current/note"))
+
+    assert {(top / "app/current" / name).owner() for name in ("a", "a/b", "a/b/c", "d", "d/e", "d/e/f")} == {USER}
+
+
+@pytest.mark.parametrize("line", ["serve", "bin/serve", "sh serve.sh"])
+def test_a_start_without_a_release_does_not_take_the_place_of_its_link(driver, top, line):
+    (top / "app/current").unlink()
+
+    detail = failure_of(driver, program(top, line, ConfigFiles=(file("conf/app.conf", "new"),)))
+
+    assert f"there is no directory '{top}/app/current'" in detail
+    assert not (top / "app/current").exists()
+
+
+@pytest.mark.parametrize("line", ["sleep 1000", "serve.sh", "./serve.sh", "sh serve.sh"])
+def test_a_directory_that_needs_only_the_declared_files_is_created(driver, top, line):
+    (top / "app/current").unlink()
+    script = file("serve.sh", "#!/bin/sh\nexec sleep 1000\n", mode="0755")
+
+    assert driver.online(program(top, line, ConfigFiles=(script,))).state is ResourceState.ONLINE
