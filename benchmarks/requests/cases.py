@@ -41,6 +41,13 @@ def _private(objects: int, name: str, value: str) -> dict[str, Any]:
     return {f"g{group}": {"Parameters": properties(group)} for group in range(objects)}
 
 
+def _secret_lines() -> dict[str, Any]:
+    def lines(group: int) -> str:
+        return "\n".join(f"line-{group}-{number}" for number in range(4_000))
+
+    return {f"g{group}": {"Parameters": {"Password": lines(group)}} for group in range(400)}
+
+
 def _resources() -> dict[str, Any]:
     entry = {"Type": "Generic Application", "Parameters": {"CommandLine": "/bin/sleep infinity"}}
     return {f"g{group}": {"Resources": {f"r{group}-{n}": entry for n in range(4)}} for group in range(1_999)}
@@ -71,6 +78,8 @@ LARGEST: Final[dict[str, Callable[[], Call]]] = {
     "deep nesting": lambda: _compare(_lists(4, [_nested(50)] * 1_300)),
     "private properties": lambda: _compare(_private(REQUEST.keys // 259, "P", "v")),
     "secrets, refused": lambda: _compare(_private(REQUEST.keys // 259, "Password", "secret") | {"last": 1}),
+    "secret lines": lambda: _compare(_secret_lines()),
+    "secret lines, refused": lambda: _compare(_secret_lines() | {"last": 1}),
     "8,000 resources": lambda: _compare(_resources()),
     "too many groups": lambda: _compare({f"g{number}": {"Priority": 1} for number in range(REQUEST.items)}),
     "long batch": lambda: _batch(REQUEST.items),

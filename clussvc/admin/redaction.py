@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import secrets
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from clussvc.api.requests import Plain
@@ -13,7 +14,7 @@ from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
-from clussvc.model.security.redaction import Redactor, texts_of_property
+from clussvc.model.security.redaction import Redactor, secrets_quoted_in, texts_of_property
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, is_secret_parameter
 from clussvc.model.settings import FILE_LIST_BYTES_MAX
 from clussvc.ports import ClusterAccess
@@ -28,6 +29,8 @@ MESSAGE_LENGTH_MAX: Final = 16_000
 
 A refusal may quote megabytes of arguments, and searching all of it would hold the GIL and delay the core.
 """
+INDEXED_MAX: Final = 5_000
+"""Beyond this many secrets of one call, only those that its answer may quote are indexed. A call can have millions."""
 
 
 def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value: bool) -> Plain:
@@ -36,7 +39,10 @@ def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value
     With ``by_value``, the text is also searched for the values of the secrets in the cluster and in the call's
     ``arguments``. That is safe only for an administrator, because a masked text would confirm a guessed secret.
     """
-    own = redactor_of_call(known, arguments if by_value else ())
+    quoting = answer["report"] if "report" in answer else answer["notes"]
+    # The margin covers a secret that begins just before the cut.
+    texts = (text[: 2 * MESSAGE_LENGTH_MAX] for text in texts_in(quoting))
+    own = redactor_of_call(known, arguments if by_value else (), texts)
 
     def clean(text: str) -> str:
         if len(text) > MESSAGE_LENGTH_MAX:
@@ -72,21 +78,33 @@ def redact_report(report: Plain, clean: Callable[[str], str]) -> Plain:
     return redacted
 
 
-def redactor_of_call(known: Redactor, arguments: object) -> Redactor:
-    """Return a redactor for the secrets in a call's arguments, which the cluster has not stored yet."""
+def redactor_of_call(known: Redactor, arguments: object, texts: Iterable[str]) -> Redactor:
+    """Return a redactor of these texts for the secrets in a call's arguments, which the cluster has not stored yet."""
     given = [each for each in _assignments(arguments) if sum(map(len, _items(each[1]))) <= FILE_LIST_BYTES_MAX]
     names = known.names.union(
         mark.casefold() for name, value in given if name == SECRET_PROPERTIES for mark in _items(value)
     )
-    values = {
+    values = (
         text
         for name, value in given
         if name not in (SECRET_PROPERTIES, "SecretsLeftOut")
         for text in texts_of_property(
             name, value, is_secret=name.casefold() in names or is_secret_parameter(name, value)
         )
-    }
-    return Redactor(values, names)
+    )
+    indexed = list(itertools.islice(values, INDEXED_MAX))
+    if len(indexed) == INDEXED_MAX:
+        indexed += secrets_quoted_in(texts, values)
+    return Redactor(indexed, names)
+
+
+def texts_in(value: object) -> Iterator[str]:
+    """Yield every value of nested lists and mappings as a text."""
+    if isinstance(value, Mapping | list | tuple):
+        for item in value.values() if isinstance(value, Mapping) else value:
+            yield from texts_in(item)
+    else:
+        yield str(value)
 
 
 def _assignments(arguments: object) -> Iterator[tuple[str, PropertyValue]]:

@@ -16,7 +16,7 @@ from clussvc.admin.document import BadDocument
 from clussvc.admin.document.notes import document_notes
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
 from clussvc.admin.many import DryRun, WhatIfRun
-from clussvc.admin.redaction import redactor_of_call
+from clussvc.admin.redaction import redactor_of_call, texts_in
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.api.support.deployments import GroupPlan, Source
 from clussvc.global_update.audit_trail import value_changes
@@ -84,7 +84,7 @@ class Phases:
                 target = self._target()
                 after = self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
         result = preflight(self._handler.access, after, self._plans, node)
-        redactor = redactor_of_call(self._handler.access.redactor(), plain(self._source))
+        redactor = redactor_of_call(self._handler.access.redactor(), plain(self._source), texts_in(result))
         return cast("Preflight", redactor.redact_nested(result))
 
     def stage(self, identifier: str) -> Update:

@@ -441,7 +441,7 @@ class Handler:
         if not given:
             return ""
         reason, redactor = sanitize(" ".join(given.split())), self.access.redactor()
-        reason = redactor_of_call(redactor, arguments).by_value(reason)
+        reason = redactor_of_call(redactor, arguments, [reason]).by_value(reason)
         return redactor.redact(reason) if self.caller.role is Role.ADMINISTRATOR else redactor.by_pattern(reason)
 
     @property

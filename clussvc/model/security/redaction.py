@@ -20,7 +20,15 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.security.api_tokens import TOKEN_PATTERN
 from clussvc.model.security.file_secrets import passwords_in, texts_of_file
 from clussvc.model.security.secrets import MASK, embedded_secrets, looks_secret, masked_text, spans_in
-from clussvc.model.security.value_search import LENGTH_MIN, WORD_BELOW, Range, ValueSearch, masked_part, merged
+from clussvc.model.security.value_search import (
+    LENGTH_MIN,
+    WORD_BELOW,
+    Range,
+    TextIndex,
+    ValueSearch,
+    masked_part,
+    merged,
+)
 from clussvc.model.user_input.config_files import SECRET_FILES
 from clussvc.model.user_input.programs import SECRET_ENVIRONMENT
 
@@ -55,6 +63,7 @@ _SENTENCES: Final = tuple(
 refusals as they did because refusals are part of the replicated configuration. Each pattern follows a text that all its
 matches contain.
 """
+_NEVER_ESCAPED: Final = re.compile(r"[A-Za-z0-9_.-]+")
 _LOG_FIELD: Final = re.compile(r'(?<= )(\w+)=("(?:[^"\\]|\\.)*"|\S+)')
 STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_id", "happened", "pid"})
 """Fields of a log line that programs read and that never hold a secret."""
@@ -174,6 +183,14 @@ def without_secrets(text: str, secrets: Iterable[str] = ()) -> str:
     return Redactor(secrets).redact(text)
 
 
+def secrets_quoted_in(texts: Iterable[str], secrets: Iterable[str]) -> Iterator[str]:
+    """Yield the secrets that one of these texts may contain, in any spelling."""
+    index = TextIndex(texts)
+    for secret in secrets:
+        if any(map(index.may_contain, _variants_of(secret))):
+            yield secret
+
+
 def _by_pattern_near(text: str, cut: int) -> list[Range]:
     offset = max(cut - PATTERN_CONTEXT, 0)
     nearby = text[offset : cut + PATTERN_CONTEXT]
@@ -234,6 +251,8 @@ def _passwords_of_document(text: str) -> frozenset[str]:
 @lru_cache(maxsize=16_384)
 def _variants_of(secret: str) -> frozenset[str]:
     """Return the ways in which a program may print a secret, and in which our own messages may reformat it."""
+    if len(secret) >= LENGTH_MIN and _NEVER_ESCAPED.fullmatch(secret):
+        return frozenset({secret})
     variants = {secret, json.dumps(secret)[1:-1], json.dumps(secret, ensure_ascii=False)[1:-1], repr(secret)[1:-1]}
     variants |= {quote(secret, safe="", errors="replace"), unquote(secret), secret.replace("'", "'\\''")}
     variants |= {quote(secret, errors="replace"), quote_plus(secret, errors="replace")}

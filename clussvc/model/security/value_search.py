@@ -6,6 +6,8 @@ The time is linear in the length of the text, however many secrets there are.
 from __future__ import annotations
 
 import bisect
+import heapq
+import itertools
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
@@ -20,6 +22,8 @@ PART_LENGTH_MIN: Final = 16
 """The beginning or the end of a secret is found if it has this many characters."""
 _SEARCHED_SINGLY_MAX: Final = 128
 """With more keys than this, it is faster to look up each position of the text."""
+_KEY_WIDTHS: Final = (PART_LENGTH_MIN, WORD_BELOW, LENGTH_MIN)
+_SORTED_AT_ONCE_MAX: Final = 4_096
 
 Range = tuple[int, int]
 """The start and the end of a part of a text."""
@@ -30,15 +34,17 @@ class ValueSearch:
 
     def __init__(self, secrets: Iterable[str]) -> None:
         self._secrets = frozenset(secret for secret in secrets if len(secret) >= LENGTH_MIN)
-        self._sorted = sorted(self._secrets)
-        self.length_max = max(map(len, self._secrets), default=0)
-        self._lengths: dict[int, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
+        self._sorted = _sorted_in_steps(self._secrets)
+        self.length_max = max((len(secret) for secret in self._secrets), default=0)
+        self._lengths: dict[int, dict[str, tuple[int, ...]]] = defaultdict(dict)
         """For each width of a key, the lengths of the secrets that begin with each key."""
         for secret in self._secrets:
-            width = next(width for width in (PART_LENGTH_MIN, WORD_BELOW, LENGTH_MIN) if width <= len(secret))
-            self._lengths[width][secret[:width]].add(len(secret))
+            key = _key_of(secret)
+            lengths = self._lengths[len(key)].get(key, ())
+            if len(secret) not in lengths:
+                self._lengths[len(key)][key] = (*lengths, len(secret))
         self._beginnings = _Beginnings(self._sorted)
-        self._ends = _Beginnings(sorted(secret[::-1] for secret in self._secrets))
+        self._ends = _Beginnings(_sorted_in_steps(secret[::-1] for secret in self._secrets))
 
     def ranges(self, text: str) -> list[Range]:
         """Return the positions of the secrets and of their remains, in order and without overlap."""
@@ -102,6 +108,34 @@ class _Beginnings:
             length, secret = max((_common_length(rest, secret), secret) for secret in neighbours)
             reached = start + length
             yield start, reached, length < len(secret) and secret[length - 1 : length + 1].isalnum()
+
+
+class TextIndex:
+    """An index of a few texts, which rules out most secrets without indexing those."""
+
+    def __init__(self, texts: Iterable[str]) -> None:
+        self._parts: set[str] = set()
+        for text, width in itertools.product(texts, _KEY_WIDTHS):
+            self._parts.update(text[start : start + width] for start in range(len(text) - width + 1))
+
+    def may_contain(self, secret: str) -> bool:
+        """Return False if ``ValueSearch`` would find neither the secret, nor its beginning or its end."""
+        if len(secret) < LENGTH_MIN:
+            return False
+        return _key_of(secret) in self._parts or secret[-PART_LENGTH_MIN:] in self._parts
+
+
+def _key_of(secret: str) -> str:
+    return next(secret[:width] for width in _KEY_WIDTHS if width <= len(secret))
+
+
+def _sorted_in_steps(texts: Iterable[str]) -> list[str]:
+    """Sort in short runs, because one call of ``sorted`` could hold the GIL for longer than a lease."""
+    remaining = iter(texts)
+    runs = []
+    while run := sorted(itertools.islice(remaining, _SORTED_AT_ONCE_MAX)):
+        runs.append(run)
+    return list(heapq.merge(*runs))
 
 
 def _positions(text: str, keys: Collection[str], width: int) -> list[int]:
