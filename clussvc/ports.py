@@ -16,7 +16,7 @@ from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Sele
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.figures import ClusterFigures, Sample
 from clussvc.model.resources.resource_type import TypeFault
-from clussvc.resources.hooks.calls import Answer, HookCall
+from clussvc.resource_manager.hooks.calls import Answer, HookCall
 
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.admin.console_sessions import ConsoleSessions

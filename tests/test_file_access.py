@@ -18,8 +18,9 @@ CHECKED = (
         str(path.relative_to(ROOT)) for path in (ROOT / "clussvc/resources/types").iterdir() if path.name[0] != "_"
     ),
     "clussvc/resources/sdk",
-    "clussvc/resources/monitor/checkpoints.py",
-    "clussvc/resources/monitor/displaced_files.py",
+    "clussvc/replication",
+    "clussvc/monitor/checkpoints.py",
+    "clussvc/monitor/displaced_files.py",
     "clussvc/linux/archives.py",
     "clussvc/service/queries/resource_logs",
     "resource_scripts",

@@ -20,13 +20,13 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 
 LAYERS = {
     CORE: (
-        "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "diagnostics",
+        "model", "membership", "quorum", "resource_manager", "global_update", "nlb", "groups", "core", "diagnostics",
         "constraints", "api", "operations", "compat",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
         "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
-        "nlb.host.control_socket", "resources.monitor", "resources.sdk", "resources.types", "servers",
+        "nlb.host.control_socket", "monitor", "resources", "servers",
         "plugin", "packages", "masking",
     ),
     SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service", "plugin.testing"),
@@ -46,25 +46,37 @@ PARTS_OF_A_TYPE = {
 """The parts of a package in ``clussvc.resources.types`` that follow the rules of another component. So its operations
 are pure, and nothing in the service imports its commands."""
 
+FEATURES = {
+    "clussvc.replication": {
+        "rules": (CORE, "resource_manager"),
+        **dict.fromkeys(("sdk", "replica_type", "jobs"), (ADAPTER, "resources")),
+    },
+}
+"""The packages that are laid out like a type, with their further parts."""
+
 SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native", "packages", "masking"}
 """Every adapter may import these."""
 
 MAY_IMPORT = {
     # Core. Every component may also import the model and compat.
-    "membership": {"quorum", "global_update", "resources"},  # It counts votes, proposes updates, and reads types.
+    "membership": {
+        "quorum",
+        "global_update",
+        "resource_manager",
+    },  # It counts votes, proposes updates, and reads types.
     "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
-    "resources": {"nlb", "global_update", "membership"},  # NLB's properties, updates of replicas, subnets.
+    "resource_manager": {"nlb", "global_update", "membership"},  # NLB's properties, updates of replicas, subnets.
     "nlb": {"global_update"},  # The hosts of a farm are the instances of a parallel group.
-    "compat": {"resources", "nlb", "global_update", "membership"},  # Old levels validate and migrate with their rules.
-    "constraints": {"resources"},
-    "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
-    "groups": {"membership", "quorum", "resources", "global_update", "nlb", "constraints"},
-    "core": {"membership", "quorum", "resources", "global_update", "groups"},
+    "compat": {"resource_manager", "nlb", "global_update", "membership"},  # Old levels validate with their rules.
+    "constraints": {"resource_manager"},
+    "global_update": {"membership", "quorum", "resource_manager", "nlb", "constraints"},  # apply uses their rules.
+    "groups": {"membership", "quorum", "resource_manager", "global_update", "nlb", "constraints"},
+    "core": {"membership", "quorum", "resource_manager", "global_update", "groups"},
     "diagnostics": {
         "quorum",
         "operations",
         "membership",
-        "resources",
+        "resource_manager",
         "global_update",
         "groups",
         "nlb",
@@ -74,10 +86,9 @@ MAY_IMPORT = {
     "api": {"groups", "diagnostics"},  # Their dataclasses declare some results.
     "operations": {"api"},  # Steps reach the cluster only through requests.
     # Adapters.
-    "resources.monitor": {"resources.types", "resources.sdk"},  # The monitor calls the entry points of types.
-    "plugin": {"resources.types", "resources.sdk"},
-    "resources.types": {"plugin", "resources.sdk", "nlb.nic", "nlb.host.control_socket"},
-    "resources.sdk": {"resources.types"},  # The base class has a public import path there.
+    "monitor": {"resources"},  # The monitor calls the entry points of types.
+    "plugin": {"resources"},
+    "resources": {"plugin", "nlb.nic", "nlb.host.control_socket"},
     # Service.
     "balancer": {"nlb.host"},
     "plugin.testing": {"service"},
@@ -181,9 +192,9 @@ def is_within(module: str, *packages: str) -> bool:
 
 
 def part_of(module: str) -> str:
-    """Return the name below the package of a resource type, such as ``commands``, or below ``clussvc.plugin``."""
+    """Return the name below the package of a resource type, a feature or ``clussvc.plugin``, such as ``commands``."""
     names = module.split(".")
-    if is_within(module, "clussvc.plugin"):
+    if is_within(module, "clussvc.plugin", *FEATURES):
         return "".join(names[2:3])
     return names[4] if is_within(module, "clussvc.resources.types") and len(names) > 4 else ""
 
@@ -192,10 +203,12 @@ def component(module: str) -> tuple[int, str]:
     """Return the layer and the component of a module."""
     if is_within(module, "cluster_cli"):
         return INTERFACE, "cluster_cli"
-    if module in ("clussvc", "clussvc.plugin", "clussvc.resources.types.manifests"):
+    if module in ("clussvc", "clussvc.plugin", "clussvc.resources.types.manifests", *FEATURES):
         return CORE, "model"
     if part_of(module) in PARTS_OF_A_TYPE:
         return PARTS_OF_A_TYPE[part_of(module)]
+    if is_within(module, *FEATURES):
+        return FEATURES[".".join(module.split(".")[:2])][part_of(module)]
     matches = [name for name in COMPONENTS if is_within(module, name)]
     assert matches, f"{module} is in no layer: add its package to LAYERS, or do not import it from the product"
     return COMPONENTS[max(matches, key=len)]
@@ -211,7 +224,7 @@ def is_allowed(module: str, imported: str) -> bool:
             return True
         further = [each for user, names in WORKS_WITHOUT_A_SERVICE.items() if is_within(module, user) for each in names]
         return imported == "clussvc" or is_within(imported, *INTERFACES_MAY_IMPORT, *further)
-    if part_of(module) in ("handler", "exporter") and imported.split(".")[:4] == module.split(".")[:4]:
+    if part_of(module) in ("handler", "exporter") and is_within(imported, module.partition(f".{part_of(module)}")[0]):
         return other_layer <= layer
     if other_layer != layer:
         return other_layer < layer

@@ -13,7 +13,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.claims import ClaimKind, Declared, parse_claim
 from clussvc.model.resources.resource_type import TypeDeclaration, complete_private, missing_values
 from clussvc.ports import ClusterAccess
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 
 
 def claim_refusal(

@@ -33,9 +33,9 @@ from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.traits import Capability
 from clussvc.ports import ClusterAccess
-from clussvc.resources.addresses import foreign_address_warning
-from clussvc.resources.hooks.views import ClusterView, ResourceView
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.addresses import foreign_address_warning
+from clussvc.resource_manager.hooks.views import ClusterView, ResourceView
+from clussvc.resource_manager.known_types import has_capability
 
 
 def consequences(

@@ -21,8 +21,8 @@ from clussvc.ports import ClusterAccess
 
 if TYPE_CHECKING:
     from clussvc.fencing.agents import AgentMetadata
-from clussvc.resources.hooks.calls import Answer, HookCall
-from clussvc.resources.known_types import type_of
+from clussvc.resource_manager.hooks.calls import Answer, HookCall
+from clussvc.resource_manager.known_types import type_of
 
 MESSAGE_LENGTH_MAX: Final = 16_000
 """Limit on the length of a message, which is cut before most of it is redacted.

@@ -45,7 +45,7 @@ class FrameKind(IntEnum):
     """A query about a node or its reply, also on a separate connection; see clussvc.service.queries.node_query."""
     CONNECTIONS = 12
     """Part of a list of client connections or its reply, on a separate connection and only from functional level 2 on;
-    see clussvc.resources.connections.replication.
+    see clussvc.resource_manager.connections.replication.
     """
 
 

@@ -24,7 +24,7 @@ from clussvc.model.resources.resource_type import (
 from clussvc.nlb.config.parameters import CLUSTER_DEFAULTS
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
 from clussvc.nlb.config.properties import read_properties
-from clussvc.resources.value_rules import check_absolute, check_ip_address, check_service
+from clussvc.resource_manager.value_rules import check_absolute, check_ip_address, check_service
 
 
 def _required(*names: str) -> tuple[PropertyInfo, ...]:

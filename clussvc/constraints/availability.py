@@ -10,7 +10,7 @@ from clussvc.constraints.dependencies import dependents, instances_or_self, is_w
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
-from clussvc.resources.dependency import disabled_resources, is_optional
+from clussvc.resource_manager.dependency import disabled_resources, is_optional
 
 
 @unique

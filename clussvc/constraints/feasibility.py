@@ -5,7 +5,7 @@ from __future__ import annotations
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage, amounts, demand
 from clussvc.constraints.dependencies import closure, named
 from clussvc.model.config import Config, Group
-from clussvc.resources.alternatives import group_owners
+from clussvc.resource_manager.alternatives import group_owners
 
 
 def infeasibility(config: Config, group: Group, empty: Usage) -> str | None:

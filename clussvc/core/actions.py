@@ -20,9 +20,9 @@ from clussvc.model.settings import Timing
 from clussvc.model.voting.witness import Witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness
-from clussvc.resources.monitor_session import CommandMonitor as CommandMonitor
-from clussvc.resources.monitor_session import StartMonitor as StartMonitor
-from clussvc.resources.monitor_session import StopMonitor as StopMonitor
+from clussvc.resource_manager.monitor_session import CommandMonitor as CommandMonitor
+from clussvc.resource_manager.monitor_session import StartMonitor as StartMonitor
+from clussvc.resource_manager.monitor_session import StopMonitor as StopMonitor
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

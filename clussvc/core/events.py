@@ -19,7 +19,7 @@ from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
 from clussvc.quorum.disk.messages import DiskEvent
 from clussvc.quorum.witness import WitnessAnswered
-from clussvc.resources.monitor_session import ResourcesReleased
+from clussvc.resource_manager.monitor_session import ResourcesReleased
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

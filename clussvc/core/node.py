@@ -106,7 +106,7 @@ from clussvc.quorum.disk.messages import (
 )
 from clussvc.quorum.switch import log_switch_blocker
 from clussvc.quorum.witness import WitnessAnswered
-from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR
 
 _ROUTINE_EVENTS = Tick, HeartbeatsReceived
 """The events that need no handler. An idle node gets no others."""

@@ -52,10 +52,10 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.reports import Report, Severity
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.resources.checkpoints import is_checkpoint
-from clussvc.resources.monitor_session import MonitorSession, ResourcesReleased, log_record_of
-from clussvc.resources.property_changes import PropertyChanges
-from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
+from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
+from clussvc.resource_manager.checkpoints import is_checkpoint
+from clussvc.resource_manager.monitor_session import MonitorSession, ResourcesReleased, log_record_of
+from clussvc.resource_manager.property_changes import PropertyChanges
 
 STATE_REPORT = "report"
 """The key (``purpose``) under which the proposal tracker follows reports of resource states."""

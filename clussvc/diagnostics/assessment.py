@@ -16,7 +16,7 @@ from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.view import LiveView
-from clussvc.resources.alternatives import is_idle
+from clussvc.resource_manager.alternatives import is_idle
 
 _IN_PROGRESS = ("group-starting", "group-moving", "group-waiting", "owner-inactive")
 

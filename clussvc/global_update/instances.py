@@ -33,7 +33,7 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import GROUPS_MAX, INSTANCES_MAX, RESOURCES_MAX
 from clussvc.model.states import MoveCause
-from clussvc.resources.known_types import find_type, is_type_missing
+from clussvc.resource_manager.known_types import find_type, is_type_missing
 
 _GROUP_FIELDS = (*inherited_fields("group"), "preferred_owners", "private")
 """The fields that an instance inherits from its parent group, apart from the name."""

@@ -33,7 +33,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.redaction import without_secrets
-from clussvc.resources.known_types import type_of
+from clussvc.resource_manager.known_types import type_of
 
 QUEUE_MAX: Final = 1_000
 PER_RESOURCE_MAX: Final = 200

@@ -17,7 +17,7 @@ from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.secrets import SECRET_PROPERTIES
-from clussvc.resources.checkpoints import checkpoints_of
+from clussvc.resource_manager.checkpoints import checkpoints_of
 
 ConfigObject = Config | Node | Group | Resource | FenceDevice | Network | RegisteredType
 Values = dict[str, PropertyValue]

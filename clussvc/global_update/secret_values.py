@@ -24,7 +24,7 @@ from clussvc.model.security.secrets import (
     masked_text,
     masked_value,
 )
-from clussvc.resources.known_types import known_types
+from clussvc.resource_manager.known_types import known_types
 
 Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredType
 """An object that has private properties."""

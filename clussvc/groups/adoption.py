@@ -15,8 +15,8 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.resources.probes import Activity, Evidence
-from clussvc.resources.dependency import disabled_resources
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.dependency import disabled_resources
+from clussvc.resource_manager.known_types import find_type
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,7 +9,7 @@ from clussvc.constraints.availability import Availability, availability, unmet_r
 from clussvc.constraints.dependencies import firm_providers, instances_or_self
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.states import MoveCause, StateChangeReason
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resource_manager.state_machine import LocalResource
 
 REASON_BY_CAUSE: Final[Mapping[MoveCause, StateChangeReason]] = {
     MoveCause.ADMIN: StateChangeReason.MOVE,

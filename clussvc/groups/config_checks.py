@@ -12,7 +12,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 
 
 def checking_node(config: Config, resource: Resource, here: NodeId) -> NodeId | None:

@@ -12,7 +12,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import LiveMigration
 from clussvc.model.states import CONSTRAINT_CAUSES, ResourceState, StateChangeReason
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 
 
 def migrating_resources(config: Config, group: Group, resources: Iterable[Resource]) -> list[Resource]:

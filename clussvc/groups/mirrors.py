@@ -7,7 +7,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.resources.replicas import MirrorView
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 
 _RUNNING = (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
 

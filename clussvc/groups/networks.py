@@ -22,7 +22,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import InterfaceState
-from clussvc.resources.known_types import has_capability, type_of
+from clussvc.resource_manager.known_types import has_capability, type_of
 
 
 def network_of(config: Config, resource: Resource) -> Network | None:

@@ -18,7 +18,7 @@ from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 
 ProbeResults = Mapping[NodeId, Mapping[ResourceId, Activity]]
 """The probe results of each node that answered."""

@@ -53,10 +53,10 @@ from clussvc.model.user_input.programs import (
     reload_warning,
 )
 from clussvc.model.view import LiveView
-from clussvc.resources.alternatives import is_idle
-from clussvc.resources.dependency import graph_of, providers_closure
-from clussvc.resources.known_types import find_type
-from clussvc.resources.restart_policy import RESTART_BACKOFF_MS
+from clussvc.resource_manager.alternatives import is_idle
+from clussvc.resource_manager.dependency import graph_of, providers_closure
+from clussvc.resource_manager.known_types import find_type
+from clussvc.resource_manager.restart_policy import RESTART_BACKOFF_MS
 
 FAILURE_STANDS_MS = 1_500
 _QUICK_RESTARTS = sum(delay_ms < FAILURE_STANDS_MS for delay_ms in RESTART_BACKOFF_MS)

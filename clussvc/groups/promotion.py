@@ -32,7 +32,7 @@ from clussvc.model.resources.ocf_agents import (
 )
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.exclusions import has_modes, node_options
+from clussvc.replication.rules.exclusions import has_modes, node_options
 
 
 def is_leadership(config: Config, resource: Resource) -> bool:

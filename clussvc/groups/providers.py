@@ -16,8 +16,8 @@ from clussvc.model.resources.config_check import ABSENT_PATHS
 from clussvc.model.resources.traits import DISK_KIND, Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.config_files import without_content
-from clussvc.resources.dependency import graph_of, is_optional, providers_closure
-from clussvc.resources.known_types import find_type, has_capability, is_disk, type_of
+from clussvc.resource_manager.dependency import graph_of, is_optional, providers_closure
+from clussvc.resource_manager.known_types import find_type, has_capability, is_disk, type_of
 
 PROVIDERS_MAX: Final = 64
 """Maximum number of providers that are passed on, nearest first. Real dependency trees are much smaller."""

@@ -14,7 +14,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import NodeOptions
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import has_capability, type_of
+from clussvc.resource_manager.known_types import has_capability, type_of
 
 _DIRECTORY: Final = "Folder"
 

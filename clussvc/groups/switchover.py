@@ -32,7 +32,7 @@ from clussvc.model.resources.switchover import (
     encode_record,
 )
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
-from clussvc.resources.replicas.sync_set import last_primary
+from clussvc.replication.rules.sync_set import last_primary
 
 _FAILURES: Final = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 _SERVING: Final = (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)

@@ -8,8 +8,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from clussvc.groups.owner.serving import needed_by_clients
 from clussvc.model.config import Config, Resource
 from clussvc.model.states import ResourceState
-from clussvc.resources.connections.settings import LEVEL, resets_connections
-from clussvc.resources.connections.tracker import TrackedAddress
+from clussvc.resource_manager.connections.settings import LEVEL, resets_connections
+from clussvc.resource_manager.connections.tracker import TrackedAddress
 
 
 def tracked_addresses(config: Config) -> dict[IPv4Address | IPv6Address, TrackedAddress]:

@@ -11,7 +11,7 @@ from typing import Final
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 
 FENCE_TOGETHER: Final = "FenceTogether"
 """A node's private property that names the devices that share an Order on purpose. Fencing itself ignores it."""

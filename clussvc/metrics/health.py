@@ -12,8 +12,8 @@ from clussvc.diagnostics.observed import observed
 from clussvc.model.config import Config, Group
 from clussvc.model.states import GroupState, NodePhase
 from clussvc.model.view import LiveView
-from clussvc.resources.alternatives import without_spares
-from clussvc.resources.group_state import group_state
+from clussvc.resource_manager.alternatives import without_spares
+from clussvc.resource_manager.group_state import group_state
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

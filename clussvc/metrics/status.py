@@ -25,7 +25,7 @@ from clussvc.model.patching.runs import patch_runs
 from clussvc.model.problems import Health
 from clussvc.model.resources.deployments import in_effect
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import is_disk
+from clussvc.resource_manager.known_types import is_disk
 
 
 def health_families(found: Assessment) -> Iterator[Metric]:

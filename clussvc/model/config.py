@@ -420,7 +420,7 @@ class Resource:
     restart_threshold: int = 3
     restart_period_ms: int = 900_000
     retry_period_on_failure_ms: int | None = None
-    """None lets the owner choose the backoff; see :mod:`clussvc.resources.restart_policy`."""
+    """None lets the owner choose the backoff; see :mod:`clussvc.resource_manager.restart_policy`."""
     pending_timeout_ms: int = 180_000
     alternatives: tuple[tuple[ResourceId, ...], ...] = ()
     """Alternative sets of dependencies, of which one must be fully online. A dependency that is in no set is always
@@ -641,7 +641,7 @@ class Config:
     """The functional level, which limits the formats that nodes may write; see :mod:`clussvc.model.levels`."""
     types: Mapping[str, RegisteredType] = field(default_factory=dict)
     """The resource types by case-folded name. Empty below functional level 1, where the types of release 0.1.0 apply
-    (:mod:`clussvc.resources.known_types`).
+    (:mod:`clussvc.resource_manager.known_types`).
     """
     checkpoints: Mapping[str, Checkpoint] = field(default_factory=dict)
     """Checkpoints by id, from functional level 1 on."""

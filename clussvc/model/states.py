@@ -69,7 +69,7 @@ class ResourceState(Enum):
 
 @unique
 class GroupState(Enum):
-    """Derived from the states of a group's resources; see :func:`clussvc.resources.group_state.group_state`."""
+    """Derived from the states of a group's resources; see :func:`clussvc.resource_manager.group_state.group_state`."""
 
     ONLINE = "Online"
     OFFLINE = "Offline"

@@ -2,15 +2,15 @@
 
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
-from clussvc.resources.replicas.durability import CommitRule, SyncSet
-from clussvc.resources.replicas.modes import MODE_PROPERTIES, NODE_PROPERTIES
-from clussvc.resources.replicas.replica_lag import Observation, ReplicaConnection
-from clussvc.resources.sdk.replication.keeper import SyncSetKeeper, recorded_set
-from clussvc.resources.sdk.replication.kept_data import KeptData, delete_kept, list_kept, new_label, set_aside
-from clussvc.resources.sdk.switchover import Demotion, is_in_sync, require_current_data
+from clussvc.replication.replica_type import RebuildableType, ReplicaType
+from clussvc.replication.rules.durability import CommitRule, SyncSet
+from clussvc.replication.rules.modes import MODE_PROPERTIES, NODE_PROPERTIES
+from clussvc.replication.rules.replica_lag import Observation, ReplicaConnection
+from clussvc.replication.sdk.keeper import SyncSetKeeper, recorded_set
+from clussvc.replication.sdk.kept_data import KeptData, delete_kept, list_kept, new_label, set_aside
+from clussvc.replication.sdk.switchover import Demotion, is_in_sync, require_current_data
 from clussvc.resources.types.base import Copies
 from clussvc.resources.types.leadership import Leadership, Promotion
-from clussvc.resources.types.replica_type import RebuildableType, ReplicaType
 
 __all__ = [
     "MODE_PROPERTIES",

@@ -10,8 +10,15 @@ from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
 from clussvc.model.suggestions import advice, command
-from clussvc.resources.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, ResourceProblem, Verdict
-from clussvc.resources.hooks.views import Change, ClusterView, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import (
+    FilePattern,
+    HostNeeds,
+    HostServer,
+    OpenPort,
+    ResourceProblem,
+    Verdict,
+)
+from clussvc.resource_manager.hooks.views import Change, ClusterView, NodeView, ResourceView
 from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import (
     CANNOT_ASK,

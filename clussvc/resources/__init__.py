@@ -1,1 +1,1 @@
-"""Resource logic of the core (states, restart policy, dependencies), and the monitor and types in sub-packages."""
+"""The built-in resource types (``types``), and what they build on (``sdk``)."""

@@ -28,12 +28,12 @@ from clussvc.model.resources.connection_counts import ConnectionCounts
 from clussvc.model.resources.figures import ClusterFigures, Sample
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.view import LiveView
+from clussvc.monitor.client.supervisor import MonitorSupervisor
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
-from clussvc.resources.hooks.calls import Answer, HookCall
-from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
-from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.resource_manager.hooks.calls import Answer, HookCall
+from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR
 from clussvc.resources.sdk.figures import local_metrics
 from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.pki.certificates import CertificateManager

@@ -88,16 +88,16 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.records import HistoryEntry
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
+from clussvc.monitor.client.connection import MonitorClient
+from clussvc.monitor.client.leftovers import running_leftovers
+from clussvc.monitor.client.supervisor import MonitorSupervisor, on_steady_clock
+from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.disk.messages import Diverged
 from clussvc.quorum.witness import QueryWitness
-from clussvc.resources.monitor.client.connection import MonitorClient
-from clussvc.resources.monitor.client.leftovers import running_leftovers
-from clussvc.resources.monitor.client.supervisor import MonitorSupervisor, on_steady_clock
-from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
 from clussvc.service.admin_backend import AdminBackend, Components
 from clussvc.service.agents.server import AgentServer
 from clussvc.service.connections.worker import ConnectionResetter

@@ -25,8 +25,8 @@ from clussvc.linux.syscalls import memfd_create
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
 from clussvc.model.tags import tagged
+from clussvc.monitor.client.connection import MonitorDescriptors
 from clussvc.ports import Clock, ClusterAccess
-from clussvc.resources.monitor.client.connection import MonitorDescriptors
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.survey import installed_prefix, releases
 

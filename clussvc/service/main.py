@@ -461,7 +461,7 @@ def _handover(options: argparse.Namespace) -> int:
 
 def _release(options: argparse.Namespace) -> int:
     from clussvc.linux.process.limits import withdraw_controllers
-    from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors
+    from clussvc.monitor.failsafe.dirty_marker import dirty_monitors
 
     withdraw_controllers()
     # An evicted node has no configuration file.

@@ -25,13 +25,13 @@ if __name__ == "__main__":
     gc.disable()
 
 from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
-from clussvc.resources.monitor.calls.workers import STARTS_AT_ONCE
-from clussvc.resources.monitor.failsafe.dirty_marker import mark_clean
-from clussvc.resources.monitor.failsafe.fence_record import FenceRecorder
-from clussvc.resources.monitor.failsafe.last_will import ParentService, send_will
-from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
-from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
-from clussvc.resources.monitor.runner import ResourceMonitor
+from clussvc.monitor.calls.workers import STARTS_AT_ONCE
+from clussvc.monitor.failsafe.dirty_marker import mark_clean
+from clussvc.monitor.failsafe.fence_record import FenceRecorder
+from clussvc.monitor.failsafe.last_will import ParentService, send_will
+from clussvc.monitor.failsafe.lease_shm import SharedLease
+from clussvc.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.monitor.runner import ResourceMonitor
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.service.priority import reset_priority
 

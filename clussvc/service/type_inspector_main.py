@@ -107,7 +107,7 @@ def _hook_answers(question: dict[str, Any]) -> list[Any]:
     # Most requests do without the configuration model, which would double the start-up time.
     from clussvc import codec
     from clussvc.model.config import Config
-    from clussvc.resources.hooks.calls import Answer, HookCall
+    from clussvc.resource_manager.hooks.calls import Answer, HookCall
     from clussvc.resources.types.hook_runner import run_hook
 
     call = codec.from_plain(HookCall, question["call"])

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import structlog
 
-from clussvc.resources.monitor.failsafe.last_will import write_will
+from clussvc.monitor.failsafe.last_will import write_will
 
 log = structlog.get_logger()
 
 
 class WillWriter:
-    """Keeps the last will up to date; see :mod:`clussvc.resources.monitor.failsafe.last_will`."""
+    """Keeps the last will up to date; see :mod:`clussvc.monitor.failsafe.last_will`."""
 
     def __init__(self, run_dir: Path, compose: Callable[[int], bytes]) -> None:
         self._run_dir, self._compose = run_dir, compose

@@ -18,8 +18,8 @@ from clussvc.linux.host.networking import read_firewall, read_interfaces
 from clussvc.linux.host.reading import HostReader
 from clussvc.model.config import Config, Node
 from clussvc.model.problems import Level
-from clussvc.resources.hooks.calls import CallHook
-from clussvc.resources.hooks.results import HostServer
+from clussvc.resource_manager.hooks.calls import CallHook
+from clussvc.resource_manager.hooks.results import HostServer
 from clussvc.resources.sdk import apparmor
 from clussvc.setup.node_config import DEFAULT_ADMIN_PORT, NodeConfig
 from clussvc.setup.rollback_detection import vm_generation_id

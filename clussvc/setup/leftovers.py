@@ -19,9 +19,9 @@ from clussvc.model.config import Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, MonitorReport, TerminateEverything
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.resources.monitor.client.connection import MonitorClient
-from clussvc.resources.monitor.client.leftovers import release_leftovers
-from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, monitor_directory
+from clussvc.monitor.client.connection import MonitorClient
+from clussvc.monitor.client.leftovers import release_leftovers
+from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, monitor_directory
 from clussvc.resources.types.catalogue import WITH_START_GUARDS, TypeCatalogue, package_points
 from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, service_lock
 from clussvc.setup.node_config import NodeConfig

@@ -17,7 +17,7 @@ from clussvc.global_update.result import Accepted
 from clussvc.global_update.updates import NodeDown
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
-from clussvc.resources.known_types import type_of
+from clussvc.resource_manager.known_types import type_of
 from clussvc.setup.backup import Backup
 from clussvc.setup.bootstrap import Bootstrap, raise_boot, refuse_second_cluster, write_keys
 from clussvc.setup.forced_start import StoredState, begin_alone

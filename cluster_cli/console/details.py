@@ -12,8 +12,8 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.packages import discovery, guard
+from clussvc.replication import requests as replica_requests
 from clussvc.resources.types.manifests import Manifest
-from clussvc.resources.types.replication import requests as replica_requests
 from cluster_cli.commands import cards
 from cluster_cli.commands.cards import Card, Cell
 from cluster_cli.commands.declaration import IGNORED, Command, Parameter, commands_of

@@ -62,7 +62,7 @@ from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, 
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
-from clussvc.resources.hooks.calls import Answer
+from clussvc.resource_manager.hooks.calls import Answer
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations, is_built_in_name
 from clussvc.resources.types.config_check import run_check
 from clussvc.resources.types.hook_runner import run_hook

@@ -11,7 +11,7 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX
-from clussvc.resources.monitor.logs.store import Line, StoredLog, store_directory
+from clussvc.monitor.logs.store import Line, StoredLog, store_directory
 from clussvc.service.queries.resource_logs import page
 from clussvc.service.queries.resource_logs.log_file import LogFile
 from cluster_cli.commands.diagnosis import resource_logs

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field, replace
 
 from clussvc.compat.jobs import JOB_TOPICS
 from clussvc.model.states import ResourceState
+from clussvc.replication.operations.replica_set import set_private
 from clussvc.resources.types.postgresql import requests as postgresql_requests
 from clussvc.resources.types.postgresql.commands.procedure import creation
-from clussvc.resources.types.replication.operations.replica_set import set_private
 from tests.operations.harness import Scenario, cancel, lose_coordinator, prepared_access
 
 NODES = ("NODE1", "NODE2", "NODE3")

@@ -9,8 +9,8 @@ from clussvc.admin.server import AdminServer
 from clussvc.diagnostics.rules.replication import replications
 from clussvc.model.states import ResourceState
 from clussvc.operations.cluster import Failed
+from clussvc.replication.operations import rebuild
 from clussvc.resources.types.postgresql import requests as postgresql_requests
-from clussvc.resources.types.replication.operations import rebuild
 from tests.operations.fake_databases import DatabaseScenario
 from tests.operations.harness import cancel, run_command
 from tests.operations.scenarios.postgresql import Reinit

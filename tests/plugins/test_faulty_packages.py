@@ -23,7 +23,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.states import ResourceState
-from clussvc.resources.hooks.calls import HookCall
+from clussvc.resource_manager.hooks.calls import HookCall
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.service.resource_types import problem_cache, registration
 from clussvc.service.resource_types.inspector import TypeInspector

@@ -25,7 +25,7 @@ from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
-from clussvc.resources.hooks.calls import Answer, HookCall
+from clussvc.resource_manager.hooks.calls import Answer, HookCall
 from clussvc.resources.types.catalogue import built_in_declarations
 
 ROUNDS_MAX: Final = 500

@@ -16,9 +16,9 @@ from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.ports import ClusterAccess
-from clussvc.resources.hooks.problems import HOOK_FAILED, UNFINISHED, type_problems
-from clussvc.resources.hooks.views import restart_advice
-from clussvc.resources.known_types import find_type, type_of
+from clussvc.resource_manager.hooks.problems import HOOK_FAILED, UNFINISHED, type_problems
+from clussvc.resource_manager.hooks.views import restart_advice
+from clussvc.resource_manager.known_types import find_type, type_of
 
 
 def needs_restart(config: Config, desired: Resource, remarks: Mapping[Remark, str]) -> bool:

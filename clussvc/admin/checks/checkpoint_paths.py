@@ -11,7 +11,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
-from clussvc.resources.checkpoints import PATHS_TOPIC, checkpoint_id, path_problem
+from clussvc.resource_manager.checkpoints import PATHS_TOPIC, checkpoint_id, path_problem
 
 
 def path_refusal(

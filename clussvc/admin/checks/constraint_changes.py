@@ -26,8 +26,8 @@ from clussvc.model.ids import NodeId
 from clussvc.model.properties import find_property
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.view import LiveView
-from clussvc.resources.hooks.problems import UNFINISHED
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.hooks.problems import UNFINISHED
+from clussvc.resource_manager.known_types import find_type
 
 NOTES_MAX: Final = 10
 _DECIDE_FEASIBILITY: Final = frozenset({"uses", "limits", "firmlocaldependencies", "strictantiaffinity"})

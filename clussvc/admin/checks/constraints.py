@@ -15,7 +15,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.sync_set import keeps_up
+from clussvc.replication.rules.sync_set import keeps_up
 
 
 def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report | None:

@@ -18,7 +18,7 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.operations import Lock, find_holder, running
 from clussvc.model.reports import Report
 from clussvc.model.suggestions import command
-from clussvc.resources.known_types import type_of
+from clussvc.resource_manager.known_types import type_of
 
 _TIMING_PROPERTIES = {"timingprofile", "minimumlease", "maximumlease"}
 _NOT_CONFIGURATION = {"persistentstate", "maintenancemode"}

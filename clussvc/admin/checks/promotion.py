@@ -17,7 +17,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.replicas.exclusions import node_options
+from clussvc.replication.rules.exclusions import node_options
 
 
 def possible_owners(config: Config, resource: Resource) -> list[NodeId]:

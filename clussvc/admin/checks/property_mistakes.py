@@ -17,8 +17,8 @@ from clussvc.model.properties import common_changes, kind_of, private_changes
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.user_input.known_settings import PropertyOwner
-from clussvc.resources.known_types import find_type
-from clussvc.resources.mistakes import mistakes_of
+from clussvc.resource_manager.known_types import find_type
+from clussvc.resource_manager.mistakes import mistakes_of
 
 
 def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) -> Report | None:

@@ -34,10 +34,10 @@ from clussvc.model.resources.resource_type import TypeDeclaration, check_kinds, 
 from clussvc.model.resources.traits import Capability
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
-from clussvc.resources.hooks.calls import HookCall
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.known_types import check_private, find_type, has_capability, type_of
-from clussvc.resources.probe_ports import probe_port_notes
+from clussvc.resource_manager.hooks.calls import HookCall
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.known_types import check_private, find_type, has_capability, type_of
+from clussvc.resource_manager.probe_ports import probe_port_notes
 
 _STATUS_IN_USE: Final = 5057
 """ERROR_CLUSTER_IPADDR_IN_USE."""

@@ -22,7 +22,7 @@ from clussvc.model.suggestions import command
 from clussvc.model.user_input.file_digests import files_by_digest, with_digests
 from clussvc.nlb.balancers import has_balancer
 from clussvc.nlb.config.properties import RESTART_PROPERTIES
-from clussvc.resources.dependency import dependents_closure, graph_of, providers_closure
+from clussvc.resource_manager.dependency import dependents_closure, graph_of, providers_closure
 
 VALUES_BYTES_MAX: Final = PROPOSAL_BYTES_MAX * 7 // 8
 """The rest of a log entry is left for pins and revisions."""

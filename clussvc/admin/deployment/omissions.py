@@ -20,7 +20,7 @@ from clussvc.admin.document.layout import (
 )
 from clussvc.api.support.deployments import GroupPlan
 from clussvc.model.config import Config, Resource
-from clussvc.resources.known_types import type_of
+from clussvc.resource_manager.known_types import type_of
 
 
 def given_names(groups: Plain) -> dict[str, list[str]]:

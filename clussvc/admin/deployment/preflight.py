@@ -16,8 +16,8 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.failures import naming_node
 from clussvc.nlb.balancers import has_balancer
 from clussvc.ports import ClusterAccess
-from clussvc.resources.alternatives import idle_if_owned
-from clussvc.resources.dependency import dependents_closure, graph_of
+from clussvc.resource_manager.alternatives import idle_if_owned
+from clussvc.resource_manager.dependency import dependents_closure, graph_of
 
 if TYPE_CHECKING:
     from clussvc.api.results.deployments import Preflight

@@ -34,7 +34,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.properties import find_property, kind_of
 from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType
 from clussvc.model.user_input.config_files import FILES, SECRET_FILES, as_document, items_from_document
-from clussvc.resources.known_types import type_of
+from clussvc.resource_manager.known_types import type_of
 
 
 def document_of(config: Config, *, reveal: bool = False) -> Plain:

@@ -58,9 +58,9 @@ from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaratio
 from clussvc.model.settings import Timing
 from clussvc.model.user_input.foreign_keys import hint_for
 from clussvc.model.user_input.programs import FILE_LISTS
-from clussvc.resources.checkpoints import normalize_path
-from clussvc.resources.dependency import dependents_first, disabled_resources
-from clussvc.resources.known_types import find_type, type_of
+from clussvc.resource_manager.checkpoints import normalize_path
+from clussvc.resource_manager.dependency import dependents_first, disabled_resources
+from clussvc.resource_manager.known_types import find_type, type_of
 
 
 def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[tuple[str, str]] = ()) -> list[Change]:

@@ -23,7 +23,7 @@ from clussvc.model.user_input import units
 from clussvc.model.user_input.known_settings import SETTINGS
 from clussvc.model.user_input.programs import FILE_LISTS, VARIABLE_LISTS
 from clussvc.model.user_input.units import FLAGS
-from clussvc.resources.known_types import find_type, type_names
+from clussvc.resource_manager.known_types import find_type, type_names
 
 _SCALARS: Final = ["string", "number", "boolean", "null"]
 """An editor reads ``1.10`` as a number and ``no`` as a boolean, whereas the cluster reads both as text."""

@@ -77,7 +77,7 @@ from clussvc.model.security.redaction import USER_TEXT
 from clussvc.model.service_log.lines import stamp
 from clussvc.model.user_input.text import sanitize
 from clussvc.ports import ClusterAccess
-from clussvc.resources.known_types import find_type, type_names
+from clussvc.resource_manager.known_types import find_type, type_names
 from clussvc.resources.types.manifests import Manifest
 
 log = logging.getLogger(__name__)

@@ -43,7 +43,7 @@ from clussvc.model.ids import GroupId
 from clussvc.model.messages import Message, bare_reason
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
-from clussvc.resources.checkpoints import unsaved_warnings
+from clussvc.resource_manager.checkpoints import unsaved_warnings
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import GroupDependencies, GroupLocation, GroupReport

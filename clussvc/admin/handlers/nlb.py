@@ -50,7 +50,7 @@ from clussvc.nlb.control import (
 )
 from clussvc.nlb.farm_state import Farm, farm_of
 from clussvc.nlb.mac import mac_text
-from clussvc.resources.addresses import parse_address
+from clussvc.resource_manager.addresses import parse_address
 
 if TYPE_CHECKING:
     from clussvc.api.results.nlb import (

@@ -25,8 +25,8 @@ from clussvc.model.patching.runs import ACTIONS, PATCH_TOPIC, due_window, failed
 from clussvc.model.patching.settings import PatchSettings, patch_settings, shown_settings
 from clussvc.model.reports import Report
 from clussvc.model.states import ResourceState
-from clussvc.resources.alternatives import without_spares
-from clussvc.resources.hooks.calls import CallHook
+from clussvc.resource_manager.alternatives import without_spares
+from clussvc.resource_manager.hooks.calls import CallHook
 
 if TYPE_CHECKING:
     from clussvc.api.results.patch import (

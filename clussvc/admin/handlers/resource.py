@@ -45,8 +45,8 @@ from clussvc.model.resources.figures import METRICS_TOPIC, running_on
 from clussvc.model.security.access_lists import SECURITY
 from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests
 from clussvc.model.user_input.programs import RELOAD_REQUEST, RELOAD_SIGNAL
-from clussvc.resources.checkpoints import checkpoints_of, counted_size, normalize_path, unsaved_warnings
-from clussvc.resources.known_types import is_disk
+from clussvc.resource_manager.checkpoints import checkpoints_of, counted_size, normalize_path, unsaved_warnings
+from clussvc.resource_manager.known_types import is_disk
 
 if TYPE_CHECKING:
     from clussvc.api.results.history import ResourceLogPage

@@ -16,8 +16,8 @@ from clussvc.global_update.updates import Update
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.reports import type_refused
 from clussvc.model.resources.resource_type import TypeDeclaration, for_level
-from clussvc.resources.known_types import known_types, type_names
-from clussvc.resources.type_versions import version_conflict
+from clussvc.resource_manager.known_types import known_types, type_names
+from clussvc.resource_manager.type_versions import version_conflict
 
 if TYPE_CHECKING:
     from clussvc.api.results.objects import PropertyRow, TypeRow

@@ -11,7 +11,7 @@ from clussvc.global_update.object_values import NODE
 from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config
 from clussvc.model.security.secrets import SECRET_PROPERTIES, masked_text
-from clussvc.resources.known_types import find_type, type_of
+from clussvc.resource_manager.known_types import find_type, type_of
 
 _TYPES: Final = "resource types"
 

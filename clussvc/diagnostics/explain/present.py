@@ -29,8 +29,8 @@ from clussvc.model.problems import Health, Level, Problem
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
-from clussvc.resources.alternatives import is_idle
-from clussvc.resources.dependency import is_blocked_by
+from clussvc.resource_manager.alternatives import is_idle
+from clussvc.resource_manager.dependency import is_blocked_by
 
 _LACKS_REPLICAS = ("no-owner", "no-sync-replica", "replication-degraded")
 _TIMED_MAX = 5

@@ -15,7 +15,7 @@ from clussvc.diagnostics.history.outages import FARM_HEALTH, REPLAYED, EventInde
 from clussvc.model.config import Config, Group
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.states import ResourceState
-from clussvc.resources.alternatives import is_idle
+from clussvc.resource_manager.alternatives import is_idle
 
 _RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed")
 EVENTS: Final = (*REPLAYED, *_RENAMES, GAP, FARM_HEALTH, "group.instance_added")

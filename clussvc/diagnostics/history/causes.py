@@ -11,7 +11,7 @@ from typing import Final
 from clussvc.compat.events import is_exit
 from clussvc.global_update.object_values import PRIVATE
 from clussvc.model.records import HistoryEntry, ValueChange
-from clussvc.resources.state_machine import STABLE_AFTER_MS
+from clussvc.resource_manager.state_machine import STABLE_AFTER_MS
 
 _STATES: Final = ("resource.online", "resource.offline", "resource.failed")
 _QUOTED_LENGTH_MIN: Final = 4

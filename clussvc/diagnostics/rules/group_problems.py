@@ -39,11 +39,11 @@ from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.nlb.balancers import host_warnings_of
-from clussvc.resources import check_policy
-from clussvc.resources.alternatives import is_idle, is_subnet_missing, permits_group, without_spares
-from clussvc.resources.checkpoints import unsaved_warnings
-from clussvc.resources.dependency import is_blocked_by
-from clussvc.resources.known_types import find_type, is_type_missing
+from clussvc.resource_manager import check_policy
+from clussvc.resource_manager.alternatives import is_idle, is_subnet_missing, permits_group, without_spares
+from clussvc.resource_manager.checkpoints import unsaved_warnings
+from clussvc.resource_manager.dependency import is_blocked_by
+from clussvc.resource_manager.known_types import find_type, is_type_missing
 
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
 _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)

@@ -32,11 +32,11 @@ from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
-from clussvc.resources.hooks.problems import REPLICATE
-from clussvc.resources.hooks.views import restart_advice
-from clussvc.resources.known_types import find_type
-from clussvc.resources.replicas.exclusions import exclusions, has_modes, missing_strict_replicas, node_options
-from clussvc.resources.replicas.sync_set import is_spare
+from clussvc.replication.rules.exclusions import exclusions, has_modes, missing_strict_replicas, node_options
+from clussvc.replication.rules.sync_set import is_spare
+from clussvc.resource_manager.hooks.problems import REPLICATE
+from clussvc.resource_manager.hooks.views import restart_advice
+from clussvc.resource_manager.known_types import find_type
 
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"

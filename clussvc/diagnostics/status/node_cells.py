@@ -12,8 +12,8 @@ from clussvc.groups.reporting.status import GroupSummary
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import GroupState
-from clussvc.resources.alternatives import permits_group, without_spares
-from clussvc.resources.group_state import group_state
+from clussvc.resource_manager.alternatives import permits_group, without_spares
+from clussvc.resource_manager.group_state import group_state
 
 
 @unique

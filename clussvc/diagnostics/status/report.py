@@ -32,8 +32,8 @@ from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
 from clussvc.operations.rows import operation_row
-from clussvc.resources.alternatives import is_idle
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.alternatives import is_idle
+from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.manifests import BUILT_IN
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from clussvc.model.problems import Level, Problem, Subject
 from clussvc.model.properties import kind_of
 from clussvc.model.suggestions import command
 from clussvc.model.user_input.known_settings import PropertyOwner
-from clussvc.resources.hooks.calls import Answer
-from clussvc.resources.hooks.problems import HOOK_FAILED
-from clussvc.resources.mistakes import mistakes_of
+from clussvc.resource_manager.hooks.calls import Answer
+from clussvc.resource_manager.hooks.problems import HOOK_FAILED
+from clussvc.resource_manager.mistakes import mistakes_of
 
 
 def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Problem]:

@@ -19,7 +19,7 @@ from clussvc.model.settings import (
     CHECKPOINTS_MAX,
     RESOURCE_CHECKPOINT_BYTES_MAX,
 )
-from clussvc.resources.checkpoints import checkpoint_id, counted_size, path_problem
+from clussvc.resource_manager.checkpoints import checkpoint_id, counted_size, path_problem
 
 _STATUS_NOT_FOUND = 5032
 """ERROR_CLUSTER_CHECKPOINT_NOT_FOUND."""

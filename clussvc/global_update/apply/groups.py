@@ -63,7 +63,7 @@ from clussvc.model.reports import (
 )
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.dependency import disabled_resources
+from clussvc.resource_manager.dependency import disabled_resources
 
 QUOTED_LENGTH_MAX = 64
 """The maximum length of a property value quoted in a refusal, which every node stores for a while."""

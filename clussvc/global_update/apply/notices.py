@@ -16,7 +16,7 @@ from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, FAILED_ATTEMPT_LEVEL, code_in
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.resources.resource_type import complete_private
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 
 
 def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:

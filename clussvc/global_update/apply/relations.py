@@ -47,8 +47,8 @@ from clussvc.model.reports import (
 )
 from clussvc.model.resources.dependency_expression import SETS_MAX
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.alternatives import permits_group
-from clussvc.resources.dependency import connected, find_cycle, graph_of, is_blocked_by
+from clussvc.resource_manager.alternatives import permits_group
+from clussvc.resource_manager.dependency import connected, find_cycle, graph_of, is_blocked_by
 
 
 def add_dependency(config: Config, update: AddDependency) -> Result:

@@ -38,8 +38,8 @@ from clussvc.model.resources.resource_type import (
 )
 from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.settings import RESOURCE_TYPES_MAX
-from clussvc.resources.known_types import type_names
-from clussvc.resources.type_versions import version_conflict
+from clussvc.resource_manager.known_types import type_names
+from clussvc.resource_manager.type_versions import version_conflict
 
 UNREADY_NAMED_MAX: Final = 5
 """The maximum number of resources named in the event about a node that is not ready."""

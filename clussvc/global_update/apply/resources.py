@@ -59,9 +59,15 @@ from clussvc.model.resources.resource_type import check_kinds
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.file_digests import FILES_LEVEL, with_digests
-from clussvc.resources.alternatives import is_idle
-from clussvc.resources.dependency import blocked_by, dependents_closure, disabled_resources, graph_of, providers_closure
-from clussvc.resources.known_types import check_private, find_type, type_names
+from clussvc.resource_manager.alternatives import is_idle
+from clussvc.resource_manager.dependency import (
+    blocked_by,
+    dependents_closure,
+    disabled_resources,
+    graph_of,
+    providers_closure,
+)
+from clussvc.resource_manager.known_types import check_private, find_type, type_names
 
 
 def create_resource(config: Config, update: CreateResource) -> Result:

@@ -21,8 +21,8 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, stale
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, naming_node, root_cause
 from clussvc.model.states import GroupState, ResourceState
-from clussvc.resources.alternatives import is_idle, without_spares
-from clussvc.resources.group_state import group_state
+from clussvc.resource_manager.alternatives import is_idle, without_spares
+from clussvc.resource_manager.group_state import group_state
 
 LATE_MS = 1_000
 """The event of a failure includes its age if it is reported at least this late."""

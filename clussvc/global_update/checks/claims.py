@@ -21,8 +21,8 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, claimed_twice
 from clussvc.model.resources.resource_type import TypeDeclaration, claimed, complete_private
 from clussvc.model.settings import RESOURCES_MAX
-from clussvc.resources.dependency import graph_of, providers_closure
-from clussvc.resources.known_types import find_type, type_of
+from clussvc.resource_manager.dependency import graph_of, providers_closure
+from clussvc.resource_manager.known_types import find_type, type_of
 
 Claimed = Mapping[tuple[str, str], bool]
 """Maps the kind and text of each claimed item to whether all nodes that run the resource use it at once."""

@@ -7,9 +7,9 @@ from clussvc.global_update.result import find_node
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, node_is_down, node_is_paused, not_possible_owner, type_missing, type_unusable
-from clussvc.resources.alternatives import group_owners
-from clussvc.resources.known_types import is_type_missing
-from clussvc.resources.replicas.sync_set import out_of_sync_reason
+from clussvc.replication.rules.sync_set import out_of_sync_reason
+from clussvc.resource_manager.alternatives import group_owners
+from clussvc.resource_manager.known_types import is_type_missing
 
 
 def check_can_own(config: Config, group: Group, node_id: NodeId, *, allow_paused: bool = False) -> Report | None:

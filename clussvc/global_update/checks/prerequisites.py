@@ -10,7 +10,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Message, joined
 from clussvc.model.reports import Report, missing_dependency, not_configured, type_not_found
 from clussvc.model.resources.resource_type import stands_for
-from clussvc.resources.known_types import check_private, find_type, type_names
+from clussvc.resource_manager.known_types import check_private, find_type, type_names
 
 
 def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report | None:

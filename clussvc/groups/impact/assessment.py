@@ -23,8 +23,8 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.what_if import Projection
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.resources.dependency import blocked_by
-from clussvc.resources.restart_policy import RestartVerdict, decide
+from clussvc.resource_manager.dependency import blocked_by
+from clussvc.resource_manager.restart_policy import RestartVerdict, decide
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

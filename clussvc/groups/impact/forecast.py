@@ -16,7 +16,7 @@ from clussvc.groups.replica_users import is_reader, replicas_used_by
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.dependency import blocked_by
+from clussvc.resource_manager.dependency import blocked_by
 
 
 @dataclass(slots=True, kw_only=True)

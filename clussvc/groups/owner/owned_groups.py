@@ -55,13 +55,13 @@ from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.programs import LIVENESS_CHECK
 from clussvc.model.view import LocalResourceView
-from clussvc.resources.alternatives import LEVEL as MULTI_SUBNET_LEVEL
-from clussvc.resources.checkpoints import checkpoint_specs, size_limits
-from clussvc.resources.known_types import find_type, has_capability, type_of
-from clussvc.resources.monitor_pool import DEFAULT_MONITOR, package_monitor
-from clussvc.resources.replicas.exclusions import exclusions, has_modes
-from clussvc.resources.restart_policy import RestartBackoff, count_recent
-from clussvc.resources.state_machine import LocalResource
+from clussvc.replication.rules.exclusions import exclusions, has_modes
+from clussvc.resource_manager.alternatives import LEVEL as MULTI_SUBNET_LEVEL
+from clussvc.resource_manager.checkpoints import checkpoint_specs, size_limits
+from clussvc.resource_manager.known_types import find_type, has_capability, type_of
+from clussvc.resource_manager.monitor_pool import DEFAULT_MONITOR, package_monitor
+from clussvc.resource_manager.restart_policy import RestartBackoff, count_recent
+from clussvc.resource_manager.state_machine import LocalResource
 
 LINES_PER_REPORT_MAX = 250
 """Maximum number of state changes and failures in one log entry. The rest follow in the next entry. Even with the

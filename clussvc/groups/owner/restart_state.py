@@ -12,9 +12,9 @@ from typing import Any, Final, TypeVar
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.tags import tagged
-from clussvc.resources.monitor_pool import MonitorState, SavedMonitors
-from clussvc.resources.restart_policy import RestartBackoff
-from clussvc.resources.state_machine import LocalFailure, LocalResource
+from clussvc.resource_manager.monitor_pool import MonitorState, SavedMonitors
+from clussvc.resource_manager.restart_policy import RestartBackoff
+from clussvc.resource_manager.state_machine import LocalFailure, LocalResource
 
 LEASE_LEFT_MS: Final = 5_300
 """Minimum remaining lease time for starting an in-place restart. It takes a lease of 6 s to have this much."""

@@ -29,11 +29,11 @@ from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOf
 from clussvc.model.resources.failures import IGNORED_FAILURE, is_timeout, root_cause
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.nlb.balancers import drains_connections
-from clussvc.resources import check_policy
-from clussvc.resources.alternatives import dispensable, is_subnet_missing, not_allowed_on
-from clussvc.resources.dependency import blocked_by, is_blocked_by
-from clussvc.resources.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resource_manager import check_policy
+from clussvc.resource_manager.alternatives import dispensable, is_subnet_missing, not_allowed_on
+from clussvc.resource_manager.dependency import blocked_by, is_blocked_by
+from clussvc.resource_manager.restart_policy import DO_NOT_RESTART, RESTART_AND_FAIL_OVER, RestartBackoff
+from clussvc.resource_manager.state_machine import LocalResource
 
 COMMANDS_PER_STEP_MAX = 250
 """Maximum number of monitor commands in one step. The rest follow in the next step, which is due immediately. The node

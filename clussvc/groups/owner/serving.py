@@ -13,11 +13,11 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import ResourceState
-from clussvc.resources.dependency import dependents_closure, graph_of
-from clussvc.resources.known_types import has_capability
-from clussvc.resources.probe_ports import probe_port_of
-from clussvc.resources.restart_policy import RESTART_AND_FAIL_OVER
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resource_manager.dependency import dependents_closure, graph_of
+from clussvc.resource_manager.known_types import has_capability
+from clussvc.resource_manager.probe_ports import probe_port_of
+from clussvc.resource_manager.restart_policy import RESTART_AND_FAIL_OVER
+from clussvc.resource_manager.state_machine import LocalResource
 
 
 def follows_group(config: Config, resource: Resource) -> bool:

@@ -27,7 +27,7 @@ from clussvc.model.monitor_messages import (
 )
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.view import SuspensionView
-from clussvc.resources.state_machine import DETAIL_LENGTH_MAX, TERMINATE_RETRY_MS, LocalResource
+from clussvc.resource_manager.state_machine import DETAIL_LENGTH_MAX, TERMINATE_RETRY_MS, LocalResource
 
 
 @dataclass(slots=True)

@@ -14,8 +14,8 @@ from clussvc.model.config import AUTOMATIC_DELAY, AUTOMATIC_DELAY_MS_MAX, Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import is_disk, type_of
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resource_manager.known_types import is_disk, type_of
+from clussvc.resource_manager.state_machine import LocalResource
 
 SUSPENSION_LEVEL = 2
 """The functional level from which the log records tenures. Below it, nothing could prove that a resume is safe."""

@@ -6,8 +6,8 @@ from typing import Final
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.dependency import dependents_closure, graph_of
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.dependency import dependents_closure, graph_of
+from clussvc.resource_manager.known_types import find_type
 
 MOUNT_OPTIONS: Final = "MountOptions"
 WRITE_THROUGH: Final = "WriteThrough"

@@ -15,8 +15,8 @@ from clussvc.groups.switchover import broken_replication
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.exclusions import exclusions, missing_strict_replicas
-from clussvc.resources.replicas.sync_set import keeps_up
+from clussvc.replication.rules.exclusions import exclusions, missing_strict_replicas
+from clussvc.replication.rules.sync_set import keeps_up
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

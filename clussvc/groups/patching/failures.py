@@ -10,7 +10,7 @@ from clussvc.groups.planning.failover_policy import better_owners, failback
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.resources.failures import CRASH_LOOP, root_cause
-from clussvc.resources.check_policy import is_check
+from clussvc.resource_manager.check_policy import is_check
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -52,9 +52,9 @@ from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.messages import Message, extended_reason
 from clussvc.model.states import MoveCause
-from clussvc.resources.alternatives import permits_group
-from clussvc.resources.known_types import is_type_missing
-from clussvc.resources.replicas.sync_set import out_of_sync_reason
+from clussvc.replication.rules.sync_set import out_of_sync_reason
+from clussvc.resource_manager.alternatives import permits_group
+from clussvc.resource_manager.known_types import is_type_missing
 
 RELATED_FAILURES_MS = 300_000
 """Failures this close to the latest one count as the same incident, even if the resource was online in between. A

@@ -55,8 +55,8 @@ from clussvc.model.index import index_of
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState, StartWait
 from clussvc.model.view import NodeUptime
-from clussvc.resources.dependency import graph_of, providers_closure
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.dependency import graph_of, providers_closure
+from clussvc.resource_manager.known_types import find_type
 
 _RETURNING = (MoveCause.NODE_STOPPING, MoveCause.FAILBACK, *CONSTRAINT_CAUSES)
 """The causes after which a group returns to its last owner if it can."""

@@ -18,7 +18,7 @@ from clussvc.groups.planning.optional_moves import Purpose
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.alternatives import is_idle
+from clussvc.resource_manager.alternatives import is_idle
 
 _REASON: Final = "rebalance: {reason}"
 

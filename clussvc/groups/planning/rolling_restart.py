@@ -24,10 +24,10 @@ from clussvc.nlb.balancers import (
 )
 from clussvc.nlb.config.properties import MASTER_REMEDY
 from clussvc.nlb.farm_state import Farm, FarmHost, farms
-from clussvc.resources.alternatives import without_spares
-from clussvc.resources.check_policy import is_check
-from clussvc.resources.known_types import type_of
-from clussvc.resources.replicas.sync_set import keeps_up
+from clussvc.replication.rules.sync_set import keeps_up
+from clussvc.resource_manager.alternatives import without_spares
+from clussvc.resource_manager.check_policy import is_check
+from clussvc.resource_manager.known_types import type_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,8 +11,8 @@ from clussvc.global_update.updates import GroupReleased, ReportStates, ResourceS
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.states import ResourceState
-from clussvc.resources.alternatives import is_idle
-from clussvc.resources.dependency import blocked_by
+from clussvc.resource_manager.alternatives import is_idle
+from clussvc.resource_manager.dependency import blocked_by
 
 
 def owner_updates(config: Config, *, all_groups: bool = False) -> Iterator[GroupReleased | ReportStates]:

@@ -18,8 +18,8 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
-from clussvc.resources.alternatives import without_spares
-from clussvc.resources.group_state import group_state
+from clussvc.resource_manager.alternatives import without_spares
+from clussvc.resource_manager.group_state import group_state
 
 PARALLEL = "(parallel)"
 """Shown instead of a node name for a group or resource that runs on several nodes."""

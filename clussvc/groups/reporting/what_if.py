@@ -48,7 +48,7 @@ from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.majority import is_majority, votes_needed
 from clussvc.quorum.non_voters import is_non_voter
-from clussvc.resources.restart_policy import RestartVerdict, decide
+from clussvc.resource_manager.restart_policy import RestartVerdict, decide
 
 ROUNDS_MAX = 16 + 4 * CHAIN_LENGTH_MAX
 """Maximum number of rounds of planner and owners, enough to stop and start the longest chain of dependencies. Exceeding

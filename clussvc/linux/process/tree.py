@@ -3,7 +3,7 @@
 Every process is started in a new session, with two environment markers that its descendants inherit:
 ``CLUSSVC_RESOURCE`` (the resource) and ``CLUSSVC_RUN`` (the monitor's run directory). A process belongs to a resource
 if any of five tests applies: it is in the resource's cgroup, carries its tag (see
-:mod:`clussvc.resources.monitor.process.tags`), descends from a started process, is in a started session, or has the
+:mod:`clussvc.monitor.process.tags`), descends from a started process, is in a started session, or has the
 markers. The first two rely on the kernel and survive daemonising; without cgroups, the others have to suffice.
 
 Killing is repeated until a scan of /proc finds nothing, so a process forked meanwhile is found by the next scan.

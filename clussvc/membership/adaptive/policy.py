@@ -14,7 +14,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.traits import Capability
 from clussvc.model.settings import AUTO_START_MS, auto_timing, base_timing
 from clussvc.model.voting.witness_url import is_daemon_url
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 
 STEPS_MS: Final = (200, 350, 500, 700, 1_000, 1_400, 2_000, 2_800, 4_000, 6_000)
 """The leases that measurements can select. Coarse steps keep the number of changes small."""

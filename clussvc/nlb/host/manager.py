@@ -43,7 +43,7 @@ from clussvc.nlb.host_warnings import SETTINGS
 from clussvc.nlb.mac import address_octets
 from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.ports import ClusterAccess
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 
 IDLE_MS: Final = 500
 """How long the thread waits for a change when all hosts are up to date."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change, Values
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change, Values
 
 
 def opening(name: str, reason: str, *, refused: bool = True) -> Verdict:

@@ -52,8 +52,8 @@ from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.resources.hooks.results import HostNeeds, ResourceProblem, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, ResourceProblem, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.handle import Copies as Copies

@@ -413,7 +413,7 @@ class Resource(Protocol):
     def tell_copies(
         self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0, read_quorum: int = 0
     ) -> Copies:
-        """Record the synchronous set, the nodes that may be promoted (:mod:`clussvc.resources.replicas.sync_set`).
+        """Record the synchronous set, the nodes that may be promoted (:mod:`clussvc.replication.rules.sync_set`).
 
         ``nodes=None`` begins a new term, and must precede any write. The result holds the in-sync nodes and the term to
         pass in later calls. ``timeline`` reserves that number for a promotion, so that no later primary uses it again.

@@ -8,9 +8,9 @@ from typing import assert_never
 
 from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Resource
-from clussvc.resources.hooks.calls import Answer, HookCall
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change, ClusterView, ResourceView
+from clussvc.resource_manager.hooks.calls import Answer, HookCall
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change, ClusterView, ResourceView
 from clussvc.resources.sdk.errors import describe_error
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.catalogue import defines

@@ -30,15 +30,15 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.switchover import POSITION_LENGTH_MAX, PrimaryRecord, PrimaryView
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.replicas.durability import CommitRule
-from clussvc.resources.replicas.modes import MODE_PROPERTIES, mode_problems
-from clussvc.resources.sdk.replication.local_keeper import LocalKeeper
-from clussvc.resources.sdk.switchover import Demotion, SwitchoverLink, refused_promotion, require_current_data
+from clussvc.replication.replica_type import ReplicaType
+from clussvc.replication.rules.durability import CommitRule
+from clussvc.replication.rules.modes import MODE_PROPERTIES, mode_problems
+from clussvc.replication.sdk.local_keeper import LocalKeeper
+from clussvc.replication.sdk.switchover import Demotion, SwitchoverLink, refused_promotion, require_current_data
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Copies, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.ocf.actions import reporting_progress
-from clussvc.resources.types.replica_type import ReplicaType
 
 POLL_INTERVAL_MS: Final = 20
 CANDIDATE_POLL_MS: Final = 1_000

@@ -68,7 +68,7 @@ BUILT_IN: Final = (
     ),
     Manifest(
         word="replica",
-        package=f"{__package__}.replication",
+        package="clussvc.replication",
         help="Check, configure and rebuild the replicas of any replicated service.",
         types=(),
         object="Replica",

@@ -12,8 +12,8 @@ from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.connections.replication import ACCEPTED, Address, messages
-from clussvc.resources.connections.tracker import Offer
+from clussvc.resource_manager.connections.replication import ACCEPTED, Address, messages
+from clussvc.resource_manager.connections.tracker import Offer
 
 CHECK_S: Final = 3.0
 """The interval of empty messages, which detect a peer that has lost its copy."""

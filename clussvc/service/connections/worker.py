@@ -23,10 +23,10 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.index import changed_keys
 from clussvc.model.resources.connection_counts import ConnectionCounts
-from clussvc.resources.connections.replication import Address, ReceivedLists
-from clussvc.resources.connections.settings import resets_connections
-from clussvc.resources.connections.table import BUCKETS, ENTRY_BYTES, Table
-from clussvc.resources.connections.tracker import CONNECTIONS_MAX, EARLY_ROUNDS, Offer, Tracker
+from clussvc.resource_manager.connections.replication import Address, ReceivedLists
+from clussvc.resource_manager.connections.settings import resets_connections
+from clussvc.resource_manager.connections.table import BUCKETS, ENTRY_BYTES, Table
+from clussvc.resource_manager.connections.tracker import CONNECTIONS_MAX, EARLY_ROUNDS, Offer, Tracker
 from clussvc.service.connections.peer_link import Channel, PeerLink
 
 POLL_MS: Final = 200

@@ -14,7 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck, Remark, split_remarks
 from clussvc.ports import ClusterAccess
-from clussvc.resources.known_types import check_private, find_type
+from clussvc.resource_manager.known_types import check_private, find_type
 from clussvc.service.resource_types.inspector import TypeInspector
 
 TOPIC: Final = "check config"

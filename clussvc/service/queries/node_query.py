@@ -76,8 +76,8 @@ from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel
 from clussvc.ports import ClusterAccess
-from clussvc.resources.alternatives import idle_if_owned
-from clussvc.resources.checkpoints import PATHS_TOPIC
+from clussvc.resource_manager.alternatives import idle_if_owned
+from clussvc.resource_manager.checkpoints import PATHS_TOPIC
 from clussvc.service.agents.installed import answer_agents
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks

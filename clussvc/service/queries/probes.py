@@ -18,7 +18,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.ports import ClusterAccess
-from clussvc.resources.hooks.calls import call_for_each
+from clussvc.resource_manager.hooks.calls import call_for_each
 from clussvc.resources.sdk.probing import can_probe, run_probes
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_type, is_built_in_name
 from clussvc.service.resource_types.inspector import TypeInspector

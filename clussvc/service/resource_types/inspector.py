@@ -28,8 +28,8 @@ from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault
 from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.security.redaction import Redactor
-from clussvc.resources.hooks.calls import Answer, HookCall, visible_part
-from clussvc.resources.known_types import type_of
+from clussvc.resource_manager.hooks.calls import Answer, HookCall, visible_part
+from clussvc.resource_manager.known_types import type_of
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.resources.sdk.validation import code_of, suspension_summary
 from clussvc.resources.types.base import ResourceType

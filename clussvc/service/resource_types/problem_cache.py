@@ -10,8 +10,8 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.index import index_of
 from clussvc.model.problems import Problem
-from clussvc.resources.hooks.calls import CallHook, visible_part
-from clussvc.resources.hooks.problems import HOOK_FAILED, type_problems
+from clussvc.resource_manager.hooks.calls import CallHook, visible_part
+from clussvc.resource_manager.hooks.problems import HOOK_FAILED, type_problems
 from clussvc.resources.types.catalogue import TypeCatalogue, defines, is_built_in_name
 from clussvc.service.resource_types.package_check import package_problems
 from clussvc.service.resource_types.packages import Packages, Stamp

@@ -22,7 +22,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
 from clussvc.model.resources.failures import naming_node
 from clussvc.model.states import ResourceState
-from clussvc.resources.alternatives import idle_if_owned
+from clussvc.resource_manager.alternatives import idle_if_owned
 
 ROUND_S: Final = 300.0
 """Interval between full checks. Programs and disks appear and disappear without the cluster being notified."""

@@ -29,7 +29,7 @@ from clussvc.model.resources.resource_type import TypeDeclaration, TypeFault, ad
 from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import command
-from clussvc.resources.type_versions import version_conflict
+from clussvc.resource_manager.type_versions import version_conflict
 from clussvc.service.resource_types.packages import Stamp, installation_stamp
 
 RETRY_INTERVAL_S: Final = 2.0

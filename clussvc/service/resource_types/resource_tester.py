@@ -48,7 +48,7 @@ from clussvc.model.resources.resource_type import TypeDeclaration, check_kinds, 
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import ResourceState
 from clussvc.model.user_input.text import readable
-from clussvc.resources.monitor.logs.store import StoredLog, store_directory
+from clussvc.monitor.logs.store import StoredLog, store_directory
 from clussvc.resources.sdk.validation import TRIAL_ID, call_check, call_ready, call_suspension_obstacle
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.service.resource_types.standalone_monitor import StandaloneMonitor

@@ -30,7 +30,7 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
 )
 from clussvc.model.states import ResourceState
-from clussvc.resources.monitor.client.connection import MonitorClient
+from clussvc.monitor.client.connection import MonitorClient
 
 COMMAND: Final = (sys.executable, "-m", "clussvc.service.monitor_main")
 LEASE_MS: Final = 10_000

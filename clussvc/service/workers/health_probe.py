@@ -30,9 +30,9 @@ from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.view import LiveView
-from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, monitor_directory
-from clussvc.resources.monitor.process.cgroups import MonitorCgroups
-from clussvc.resources.monitor.process.tags import ProcessTags
+from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, monitor_directory
+from clussvc.monitor.process.cgroups import MonitorCgroups
+from clussvc.monitor.process.tags import ProcessTags
 
 POLL_INTERVAL_S: Final = 0.25
 DOUBT_S: Final = 3.0

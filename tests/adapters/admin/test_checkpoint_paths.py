@@ -12,8 +12,8 @@ from clussvc.admin.server import AdminServer
 from clussvc.model.config import Checkpoint
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import ResourceState
-from clussvc.resources.checkpoints import checkpoint_id
-from clussvc.resources.hooks.views import Change, ClusterView
+from clussvc.resource_manager.checkpoints import checkpoint_id
+from clussvc.resource_manager.hooks.views import Change, ClusterView
 from clussvc.resources.type_info import declaration_of
 from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.admin.test_configuration import apply, cluster

@@ -21,7 +21,7 @@ from clussvc.resources.types.vm.virtual_machine import VirtualMachine
 from cluster_cli.lab import sandbox
 from cluster_cli.lab.lab import Lab, LabError
 from tests.unit.groups.samples import cluster, group, resource
-from tests.unit.resources.hooks.samples import call_hook
+from tests.unit.resource_manager.hooks.samples import call_hook
 
 SCRIPTS = Path(__file__).parents[3] / "resource_scripts"
 RELEASES = {

@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from clussvc.linux.process.programs import communicate
-from clussvc.resources.monitor.process.spawner import ManagedProcess
+from clussvc.monitor.process.spawner import ManagedProcess
 
 LIMIT_MS = 2**32 - 1
 

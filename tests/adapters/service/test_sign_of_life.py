@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
-from clussvc.resources.monitor.failsafe import fence_record
+from clussvc.monitor.failsafe import fence_record
 from clussvc.service.workers.health_probe import MEMBER_BYTES, try_to_write
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
 

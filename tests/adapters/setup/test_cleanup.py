@@ -23,7 +23,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.voting.witness import Witness
-from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
+from clussvc.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.service.main import main
 from clussvc.setup import leftovers
 from clussvc.setup.bootstrap import create_cluster, join_cluster, read_bootstrap, service_lock, write_bootstrap
@@ -354,7 +354,7 @@ def test_a_node_without_its_database_does_not_claim_to_be_the_last(tmp_path: Pat
 SERVICE = """
 import sys, time
 from pathlib import Path
-from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
+from clussvc.monitor.failsafe.dirty_marker import mark_dirty
 from tests.adapters.resources.conftest import Driver, spec
 run = Path(sys.argv[1])
 mark_dirty(run, "")

@@ -1,7 +1,7 @@
 """A replica of a database is rebuilt through the general operation."""
 
 from clussvc.operations.jobs import only_reads
-from clussvc.resources.types.replication import requests
+from clussvc.replication import requests
 from tests.operations.fake_databases import DatabaseScenario
 
 

@@ -1,6 +1,6 @@
 """Simulated resource monitors: the resources that run on a machine, their epochs and lease, and their faults.
 
-Like ``clussvc/resources/monitor``, a simulated monitor refuses old epochs and starts without a lease, has a deadman,
+Like ``clussvc/monitor``, a simulated monitor refuses old epochs and starts without a lease, has a deadman,
 and answers every command. Its resources may fail to start, to stop, or to be killed. The monitor itself may hang, be
 frozen, or be killed. When the lease expires, the groups that allow it are suspended instead of terminated.
 """
@@ -33,7 +33,7 @@ from clussvc.model.monitor_messages import (
     TerminateResource,
 )
 from clussvc.model.states import ResourceState
-from clussvc.resources.monitor_session import ResourcesReleased
+from clussvc.resource_manager.monitor_session import ResourcesReleased
 from tests.simulation.components.scheduler import MachineClock, Scheduler
 from tests.simulation.components.shared_data import SharedData
 

@@ -17,10 +17,10 @@ from clussvc.global_update.updates import MoveGroup
 from clussvc.model.monitor_messages import SyncSetAnswered, SyncSetRequested
 from clussvc.model.resources.durability import Durability
 from clussvc.model.states import MoveCause
-from clussvc.resources.replicas import durability, read_quorum
-from clussvc.resources.replicas.durability import CommitRule, SyncSet
-from clussvc.resources.replicas.read_quorum import PeerReport, Verdict
-from clussvc.resources.replicas.replica_lag import ReplicaConnection, ReplicaTracker
+from clussvc.replication.rules import durability, read_quorum
+from clussvc.replication.rules.durability import CommitRule, SyncSet
+from clussvc.replication.rules.read_quorum import PeerReport, Verdict
+from clussvc.replication.rules.replica_lag import ReplicaConnection, ReplicaTracker
 from tests.simulation.checker import Violation
 from tests.simulation.components.monitors import SimMonitor
 

@@ -12,7 +12,7 @@ from clussvc.global_update.updates import (
 from clussvc.groups.owner import sequencer
 from clussvc.groups.reporting import status
 from clussvc.model.states import GroupState, MoveCause
-from clussvc.resources import alternatives
+from clussvc.resource_manager import alternatives
 from tests.simulation.world import World
 
 NODES = ("n1", "n2", "n3")

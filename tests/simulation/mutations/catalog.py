@@ -66,10 +66,10 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.resources import restart_policy
-from clussvc.resources.monitor_pool import MonitorPool
-from clussvc.resources.restart_policy import RestartBackoff
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resource_manager import restart_policy
+from clussvc.resource_manager.monitor_pool import MonitorPool
+from clussvc.resource_manager.restart_policy import RestartBackoff
+from clussvc.resource_manager.state_machine import LocalResource
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.faults import raft_plans, targeted_plans

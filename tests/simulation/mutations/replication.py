@@ -7,12 +7,12 @@ from dataclasses import replace
 from clussvc.global_update.checks import eligibility
 from clussvc.groups.planning import placement
 from clussvc.model.resources.durability import Durability
-from clussvc.resources.replicas import durability, probation, read_quorum, replica_lag, sync_set
-from clussvc.resources.replicas.durability import CommitRule, commit_rule, eligible
-from clussvc.resources.replicas.durability import next_step as next_durable_step
-from clussvc.resources.replicas.read_quorum import Verdict, decide
-from clussvc.resources.replicas.replica_lag import ReplicaConnection
-from clussvc.resources.replicas.sync_set import SetPromotable, SetRequired, next_step
+from clussvc.replication.rules import durability, probation, read_quorum, replica_lag, sync_set
+from clussvc.replication.rules.durability import CommitRule, commit_rule, eligible
+from clussvc.replication.rules.durability import next_step as next_durable_step
+from clussvc.replication.rules.read_quorum import Verdict, decide
+from clussvc.replication.rules.replica_lag import ReplicaConnection
+from clussvc.replication.rules.sync_set import SetPromotable, SetRequired, next_step
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
 

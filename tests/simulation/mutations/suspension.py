@@ -13,7 +13,7 @@ from clussvc.global_update.apply import ownership
 from clussvc.groups.owner import suspension
 from clussvc.groups.owner.suspension import resume_obstacle
 from clussvc.groups.owner.suspension_queue import SuspensionQueue
-from clussvc.resources.monitor_session import MonitorSession
+from clussvc.resource_manager.monitor_session import MonitorSession
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by

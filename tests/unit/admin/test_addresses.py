@@ -7,10 +7,10 @@ from dataclasses import replace
 from clussvc.global_update.apply.resource_types import with_types
 from clussvc.groups.networks import peer_addresses
 from clussvc.model.config import Interface
-from clussvc.resources.mistakes import mistakes_of
+from clussvc.resource_manager.mistakes import mistakes_of
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
-from tests.unit.resources.hooks.samples import refusals
+from tests.unit.resource_manager.hooks.samples import refusals
 
 ROUTED = cluster(
     *(

@@ -10,7 +10,7 @@ from clussvc.model.config import Resource
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.postgresql.config.changes import _OF_LEVEL_1
 from tests.unit.groups.test_promotion import world_of
-from tests.unit.resources.hooks.samples import refusals
+from tests.unit.resource_manager.hooks.samples import refusals
 
 
 @pytest.mark.parametrize(

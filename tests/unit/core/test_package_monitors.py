@@ -24,10 +24,10 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, EverythingTerminated, MonitorDied, ResourceReported
 from clussvc.model.resources.resource_type import PropertyInfo, RegisteredType, TypeDeclaration
 from clussvc.model.states import NodePhase, ResourceState
-from clussvc.resources.known_types import known_types
-from clussvc.resources.monitor_pool import package_monitor
-from clussvc.resources.monitor_session import MonitorSession
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resource_manager.known_types import known_types
+from clussvc.resource_manager.monitor_pool import package_monitor
+from clussvc.resource_manager.monitor_session import MonitorSession
+from clussvc.resource_manager.state_machine import LocalResource
 from tests.unit.core.test_node import APP, GROUP, N1, NodeHarness, epoch_of
 
 KV, OTHER, PRIMARY = ResourceId("kv"), ResourceId("other"), ResourceId("primary")

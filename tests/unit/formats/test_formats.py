@@ -15,7 +15,7 @@ from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
 from clussvc.model.resources.resource_type import PROPERTY_TRAITS, TYPE_TRAITS
 from clussvc.model.resources.traits import TRAITS_LEVEL
 from clussvc.model.tags import tag_of
-from clussvc.resources.monitor.protocol import Ping, Pong
+from clussvc.monitor.protocol import Ping, Pong
 from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
 from tests.unit.formats.layout import lines_of, log_lines
 

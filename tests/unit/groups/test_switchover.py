@@ -26,7 +26,7 @@ from clussvc.model.resources.switchover import FinalPosition, ReplicaReport, enc
 from clussvc.model.states import MoveCause
 from tests.scenarios.test_planner import happen
 from tests.unit.groups.test_promotion import world_of
-from tests.unit.resources.hooks.samples import refusals
+from tests.unit.resource_manager.hooks.samples import refusals
 
 PLANNED = [MoveCause.ADMIN, MoveCause.NODE_STOPPING, MoveCause.FAILBACK, MoveCause.OWNERS_CHANGED, MoveCause.DEPENDENCY]
 FINAL = FinalPosition(term=1, position="7", binding=True)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.timed_queue import TimedQueue
-from tests.unit.resources.monitor.test_aborts import WAIT_S, ends, strikes
+from tests.unit.monitor.test_aborts import WAIT_S, ends, strikes
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -70,4 +70,4 @@ def test_no_simple_queue_is_read_with_a_timeout():
             if "SimpleQueue" in source and re.search(r"\.get\(.*\btimeout=", source):
                 modules.append(str(path.relative_to(ROOT)))
 
-    assert modules == ["clussvc/resources/monitor/calls/workers.py"]
+    assert modules == ["clussvc/monitor/calls/workers.py"]

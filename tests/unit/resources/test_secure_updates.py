@@ -7,7 +7,7 @@ from dns.rcode import Rcode
 from dns.update import UpdateMessage
 
 from clussvc.global_update.apply.resource_types import with_types
-from clussvc.resources.mistakes import mistakes_of
+from clussvc.resource_manager.mistakes import mistakes_of
 from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.resources.types.network.dns.gss_tsig import commands_of, result_of
 from clussvc.resources.types.network.keytab import login_principal

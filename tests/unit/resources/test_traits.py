@@ -21,7 +21,7 @@ from clussvc.model.resources.resource_type import (
     without_traits,
 )
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.global_update.world import CREATE_CLUSTER, World
 

@@ -25,11 +25,11 @@ from clussvc.model.resources.resource_type import (
     stands_for,
     without_traits,
 )
+from clussvc.resource_manager.value_rules import prefix_length
 from clussvc.resources.type_info import ResourceTypeInfo, check_private
 from clussvc.resources.types import catalogue
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
-from clussvc.resources.value_rules import prefix_length
 
 BUILT_IN = {each.name: each for each in built_in_declarations()}
 VERSIONS = Path(__file__).with_name("declarations.txt")

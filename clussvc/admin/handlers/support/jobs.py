@@ -18,7 +18,7 @@ from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import only_reads
 from clussvc.packages.discovery import broken, manifests
 from clussvc.packages.scope import require_own
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 
 JOBS_LEVEL: Final = 3
 

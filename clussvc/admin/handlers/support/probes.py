@@ -20,7 +20,7 @@ from clussvc.model.ids import GroupId
 from clussvc.nlb.config.properties import NlbProperties
 from clussvc.nlb.farm_state import farms
 from clussvc.ports import ClusterAccess
-from clussvc.resources.hooks.calls import call_for_each
+from clussvc.resource_manager.hooks.calls import call_for_each
 
 
 def probe_groups(access: ClusterAccess, config: Config, groups: Sequence[GroupId]) -> Probes:

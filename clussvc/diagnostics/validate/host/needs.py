@@ -9,11 +9,11 @@ from clussvc.diagnostics.validate.host.facts import Needs, Port
 from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Node
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.hooks.calls import CallHook, call_for_each
-from clussvc.resources.hooks.results import HostServer
-from clussvc.resources.hooks.views import ClusterView, ResourceView
-from clussvc.resources.known_types import has_capability
-from clussvc.resources.probe_ports import CLUSTER_PORTS
+from clussvc.resource_manager.hooks.calls import CallHook, call_for_each
+from clussvc.resource_manager.hooks.results import HostServer
+from clussvc.resource_manager.hooks.views import ClusterView, ResourceView
+from clussvc.resource_manager.known_types import has_capability
+from clussvc.resource_manager.probe_ports import CLUSTER_PORTS
 
 
 def node_ports(address: str, port: int, peers: tuple[str, ...]) -> Iterator[Port]:

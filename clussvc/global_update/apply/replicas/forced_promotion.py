@@ -17,7 +17,7 @@ from clussvc.model.config import Config, Node, Resource
 from clussvc.model.reports import Severity, bad_argument
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 
 
 def uses_scores(config: Config, primary: Resource) -> bool:

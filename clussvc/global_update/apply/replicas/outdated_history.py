@@ -17,7 +17,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 
 TIMELINE_LEAP: Final = 16
 """Timeline numbers that a forced primary skips, because nodes that did not report may have used them."""

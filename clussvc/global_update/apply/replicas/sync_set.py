@@ -31,7 +31,7 @@ from clussvc.model.reports import Report, Severity, bad_argument, stale
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.resources.traits import Capability
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 
 
 def set_sync_set(config: Config, update: SetSyncSet) -> Result:

@@ -18,7 +18,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.resources.traits import Capability
 from clussvc.model.sites import nodes_preferred_to, same_site
 from clussvc.model.states import MoveCause
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 
 BGP_DOWN_MS: Final = 1_500
 BGP_UP_MS: Final = 10_000

@@ -17,8 +17,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.config_files import files_in
 from clussvc.model.user_input.programs import ENVIRONMENT, RELOAD_SIGNAL
-from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.sdk.foreign_processes import running_command
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -29,7 +30,6 @@ from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.application.settings import Values, in_directory, text_of
 from clussvc.resources.types.base import Finished, Process, Resource, ResourceType, text_property, values_of
 from clussvc.resources.types.needs import forbidden, missing
-from clussvc.resources.value_rules import check_absolute
 
 FAILOVER_GRACE_MS: Final = 10_000
 """Grace period of a stop that follows a failure. A planned stop has StopTimeout, or else the pending timeout."""

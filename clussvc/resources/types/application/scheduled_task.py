@@ -15,8 +15,9 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.application.cron import CronSchedule
@@ -24,7 +25,6 @@ from clussvc.resources.types.application.interpreters import script_of
 from clussvc.resources.types.application.settings import warn_if_exposed
 from clussvc.resources.types.base import Process, Resource, ResourceType, text_property
 from clussvc.resources.types.needs import missing
-from clussvc.resources.value_rules import check_absolute
 
 LAST_RUN: Final = "LastRun"
 BEGUN: Final = "begun"

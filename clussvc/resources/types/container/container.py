@@ -34,8 +34,8 @@ from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.user_input.programs import RELOAD_SIGNAL, SECRET_ENVIRONMENT
-from clussvc.resources.hooks.results import HostNeeds, OpenPort
-from clussvc.resources.hooks.views import NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort
+from clussvc.resource_manager.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private

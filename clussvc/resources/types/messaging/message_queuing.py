@@ -23,8 +23,8 @@ from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.resource_type import ExclusiveClaim
-from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort
-from clussvc.resources.hooks.views import NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort
+from clussvc.resource_manager.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.paths import (
     addresses,
     data_directory,

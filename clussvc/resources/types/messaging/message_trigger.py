@@ -11,8 +11,8 @@ from typing import ClassVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.conditions import Condition
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.sdk.change_checks import command_line_verdicts
 from clussvc.resources.sdk.paths import private_run_directory
 from clussvc.resources.sdk.server import ServerType, Values

@@ -19,7 +19,7 @@ from clussvc.linux.storage.drbd import read_superblock
 from clussvc.linux.storage.file_systems import is_write_protected, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.probes import Activity
-from clussvc.resources.replicas.mirror import Trust
+from clussvc.replication.rules.mirror import Trust
 from clussvc.resources.types.disk.layers import find_use
 from clussvc.resources.types.mirror.values import DISK_BYTES_MIN, format_size, usable_bytes
 

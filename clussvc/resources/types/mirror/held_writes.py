@@ -22,7 +22,7 @@ from clussvc.linux.storage.drbd import Device
 from clussvc.linux.storage.unmounting import SHUTDOWN, WITHOUT_LOG, control_file_system
 from clussvc.linux.threads import in_thread
 from clussvc.model.errors import ClusterError
-from clussvc.resources.replicas.mirror import Disk
+from clussvc.replication.rules.mirror import Disk
 from clussvc.resources.types.base import STILL_RUNNING
 from clussvc.resources.types.mirror.status import read_state
 

@@ -1,5 +1,5 @@
 """One node's end of a mirror: the DRBD device, and the thread that performs the steps of
-:mod:`clussvc.resources.replicas.mirror`.
+:mod:`clussvc.replication.rules.mirror`.
 
 The Mirror Replica starts it. On the node that owns the group, the Mirrored Disk in the same monitor sets ``owner``,
 whose steps then replace those of a standby. The device is removed when both resources have stopped.
@@ -20,7 +20,7 @@ from clussvc.linux.storage.drbd import Device, Metadata
 from clussvc.linux.storage.file_systems import rescan_size, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
-from clussvc.resources.replicas.mirror import (
+from clussvc.replication.rules.mirror import (
     DrbdState,
     Link,
     Step,

@@ -1,7 +1,7 @@
 """Mirrored Disk resource type: a file system on a DRBD device, mounted on the node that owns the group.
 
 It is a Physical Disk whose device comes from the Mirror Replica on the same node. Online promotes that device under the
-rules of :mod:`clussvc.resources.replicas.mirror`, creates the file system if the mirror is new, and mounts it.
+rules of :mod:`clussvc.replication.rules.mirror`, creates the file system if the mirror is new, and mounts it.
 """
 
 from __future__ import annotations

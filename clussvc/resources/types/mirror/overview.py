@@ -7,7 +7,7 @@ from clussvc.groups.mirrors import mirror_size
 from clussvc.model.config import Config, Resource
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.mirror.requests import Mirror, MirrorNode
 from clussvc.resources.types.mirror.values import MIRRORED_DISK, Verification, by_node
 

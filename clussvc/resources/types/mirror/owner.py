@@ -9,7 +9,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import PROGRESS_MARK, ReplicaStatus
 from clussvc.model.suggestions import command
-from clussvc.resources.replicas.mirror import (
+from clussvc.replication.rules.mirror import (
     BOTH_BLANK,
     Disk,
     DrbdState,

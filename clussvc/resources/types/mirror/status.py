@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from clussvc.linux.storage.drbd import Device
-from clussvc.resources.replicas.mirror import Disk, DrbdState, Link
+from clussvc.replication.rules.mirror import Disk, DrbdState, Link
 
 _DISKS: Final = {
     "UpToDate": Disk.UP_TO_DATE,  # codespell:ignore

@@ -53,10 +53,10 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import ConfigCheck
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS, ExclusiveClaim
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.addresses import address_of
-from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, cloud_settings
-from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.addresses import address_of
+from clussvc.resource_manager.cloud.settings import CLOUD_PROPERTIES, cloud_settings
+from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property, values_of
 from clussvc.resources.types.config_check import Trial

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network, ip_network
 
 from clussvc.model.messages import Message
-from clussvc.resources.addresses import (
+from clussvc.resource_manager.addresses import (
     Address,
     address_of,
     configured_prefix,
@@ -19,8 +19,8 @@ from clussvc.resources.addresses import (
     parse_address,
     subnet_around,
 )
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change, ResourceView
 
 
 def address_verdicts(change: Change) -> Iterator[Verdict]:

@@ -20,9 +20,9 @@ from clussvc.linux.files import write_atomically
 from clussvc.linux.guarded import GuardedPath
 from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
-from clussvc.resources.addresses import parse_address
-from clussvc.resources.hooks.results import HostNeeds, HostServer, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.addresses import parse_address
+from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk import apparmor
 from clussvc.resources.sdk.paths import data_directory, on_disk, require_root_only, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, items

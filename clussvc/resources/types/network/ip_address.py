@@ -20,7 +20,8 @@ from clussvc.linux.net.interface_choice import InterfaceChoice
 from clussvc.linux.net.ipv4_claim import Ipv4Claim
 from clussvc.linux.net.rtnetlink import Link
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.cloud.settings import check_cloud_settings
+from clussvc.resource_manager.cloud.settings import check_cloud_settings
+from clussvc.resource_manager.value_rules import check_ip_address, prefix_length
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.network.address_base import (
@@ -32,7 +33,6 @@ from clussvc.resources.types.network.address_base import (
 )
 from clussvc.resources.types.network.cloud.providers import provider_problems
 from clussvc.resources.types.network.probe_port import port_problems
-from clussvc.resources.value_rules import check_ip_address, prefix_length
 
 
 class IPAddress(AddressType):

@@ -18,7 +18,8 @@ from clussvc.linux.net.expiring_address import find_interface
 from clussvc.linux.net.interface_choice import InterfaceChoice
 from clussvc.linux.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, Link
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.cloud.settings import check_cloud_settings
+from clussvc.resource_manager.cloud.settings import check_cloud_settings
+from clussvc.resource_manager.value_rules import check_ipv6_address
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import text_property
 from clussvc.resources.types.network.address_base import (
@@ -30,7 +31,6 @@ from clussvc.resources.types.network.address_base import (
 )
 from clussvc.resources.types.network.cloud.providers import provider_problems
 from clussvc.resources.types.network.probe_port import port_problems
-from clussvc.resources.value_rules import check_ipv6_address
 
 
 class IPv6Address(AddressType):

@@ -47,8 +47,8 @@ from clussvc.nlb.config.properties import (
 from clussvc.nlb.host.control_socket import REPLY_TIMEOUT_S, HostConnection
 from clussvc.nlb.nic import interface, sysctl
 from clussvc.nlb.protocol.heartbeat import MTU_MIN
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.sdk.paths import node_run_directory
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource, ResourceType, values_of

@@ -27,8 +27,9 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import ADDRESS_KIND, Capability
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change, ResourceView
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.paths import on_disk, private_run_directory
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -36,7 +37,6 @@ from clussvc.resources.types.base import Resource, ResourceType, text_property, 
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.network.dns.records import VirtualServer, check_names, parse_server, parse_tsig_key
 from clussvc.resources.types.network.keytab import NETBIOS_MAX, PACKAGES, Keytab, missing_program, verify_keytab
-from clussvc.resources.value_rules import check_absolute
 
 if TYPE_CHECKING:
     from clussvc.resources.types.network.dns.publisher import Publisher

@@ -22,7 +22,7 @@ from typing import Final
 from clussvc.linux.net.listeners import describe_listener
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.probe_ports import PROBE_PORT
+from clussvc.resource_manager.probe_ports import PROBE_PORT
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Resource
 

@@ -20,8 +20,8 @@ from clussvc.model.resources.ocf_agents import (
     needs_leadership,
     notification_problem,
 )
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change, ResourceView
 
 _LEVELS: Final = {**dict.fromkeys((INSTANCE, META_ATTRIBUTES, START_DELAY, *TIMEOUTS.values()), 2), POSITION_COMMAND: 3}
 """Below its level, an older node would pass the property to the agent as a parameter."""

@@ -33,8 +33,8 @@ from clussvc.model.resources.ocf_agents import (
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change, ResourceView
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import ADOPTS, STILL_RUNNING, Finished, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial

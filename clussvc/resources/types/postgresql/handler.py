@@ -16,10 +16,10 @@ from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.operations.jobs import only_reads
-from clussvc.resources.known_types import find_type
+from clussvc.replication.handler import parts_of
+from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
-from clussvc.resources.types.replication.handler import parts_of
 
 if TYPE_CHECKING:
     from clussvc.resources.types.postgresql.requests import DatabaseParts

@@ -5,7 +5,7 @@ clients use, and depends on that address. Replicas reach the primary through it,
 to receive all WAL. Without a floating address they connect to its node for just as long
 (:func:`clussvc.groups.promotion.primary_address`).
 
-The order of a promotion is that of :mod:`clussvc.resources.replicas.sync_set`: begin a term in the replicated log,
+The order of a promotion is that of :mod:`clussvc.replication.rules.sync_set`: begin a term in the replicated log,
 promote the server while it acknowledges no commit, and then make commits wait for every other in-sync replica. From
 then on the :mod:`sync standby manager <.replication.sync>` maintains the synchronous set. To demote the server, it is
 stopped with all its sessions, and its replica resource restarts it as a standby.
@@ -28,11 +28,11 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.conditions import Condition
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change
-from clussvc.resources.replicas.modes import mode_problems
-from clussvc.resources.sdk.replication.keeper import recorded_set
-from clussvc.resources.sdk.switchover import Demotion, require_current_data
+from clussvc.replication.rules.modes import mode_problems
+from clussvc.replication.sdk.keeper import recorded_set
+from clussvc.replication.sdk.switchover import Demotion, require_current_data
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
 from clussvc.resources.types.postgresql.config.changes import property_verdicts

@@ -13,9 +13,9 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.figures import Figures
 from clussvc.model.resources.traits import Capability
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change
-from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS
+from clussvc.replication.rules.replica_lag import REPLAY_TIMEOUT_MS
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change
 from clussvc.resources.sdk.figures import read_figures
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, values_of

@@ -27,10 +27,12 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.resources.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.replication.replica_type import RebuildableType
+from clussvc.replication.sdk.kept_data import KeptData
+from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, ResourceProblem, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.property_bag import PropertyBag
-from clussvc.resources.sdk.replication.kept_data import KeptData
 from clussvc.resources.sdk.server import listed
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, text_property, values_of
@@ -75,8 +77,6 @@ from clussvc.resources.types.postgresql.server.process import ServerProcess
 from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, log_file_of
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import Worker
-from clussvc.resources.types.replica_type import RebuildableType
-from clussvc.resources.value_rules import check_absolute
 
 WORKERS: Final[tuple[type[Worker], ...]] = (
     DurabilityWorker,

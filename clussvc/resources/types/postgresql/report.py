@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.diagnostics.rules.replication import PRIMARY, Replica, Replication, pending_settings
 from clussvc.model.config import Config
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.exclusions import IN_ANOTHER_SITE, node_options
+from clussvc.replication.rules.exclusions import IN_ANOTHER_SITE, node_options
 
 if TYPE_CHECKING:
     from clussvc.api.results.health import DatabaseServer, DatabaseStatus

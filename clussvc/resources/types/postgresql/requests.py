@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import ApiObject, Change, Plain
 from clussvc.api.support.roles import Role
-from clussvc.resources.types.replication.requests import ReplicaParts
+from clussvc.replication.requests import ReplicaParts
 
 if TYPE_CHECKING:
     from clussvc.api.results.operations import OperationRow

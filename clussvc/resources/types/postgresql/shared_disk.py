@@ -33,8 +33,9 @@ from clussvc.model.resources.probes import Activity
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.service_log.resource_logs import ExternalLog
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.hooks.results import HostNeeds, OpenPort, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, OpenPort, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk.listening import require_free, require_listening
 from clussvc.resources.sdk.paths import addresses, on_disk
 from clussvc.resources.sdk.server import WILDCARD_TEST_ADDRESS
@@ -65,7 +66,6 @@ from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, Serve
 from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
 from clussvc.resources.types.postgresql.server.user_access import signal_process
 from clussvc.resources.types.postgresql.server.waiting import wait_for
-from clussvc.resources.value_rules import check_absolute
 
 QUERY_TIMEOUT_MS: Final = 10_000
 """Timeout for the health query."""

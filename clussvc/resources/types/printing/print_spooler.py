@@ -21,8 +21,8 @@ from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.model.security.access_lists import mistyped_network
-from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk import apparmor
 from clussvc.resources.sdk.change_checks import opening
 from clussvc.resources.sdk.paths import addresses, data_directory, link_from_disk, require_root_only, runtime_directory

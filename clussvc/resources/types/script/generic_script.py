@@ -34,24 +34,24 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.resources.traits import Capability
 from clussvc.model.user_input.spelling import closest_name
-from clussvc.resources.hooks.results import HostNeeds
-from clussvc.resources.hooks.views import NodeView, ResourceView
-from clussvc.resources.replicas.durability import CommitRule
-from clussvc.resources.replicas.modes import NODE_PROPERTIES
-from clussvc.resources.replicas.replica_lag import Observation
+from clussvc.replication.replica_type import ReplicaType
+from clussvc.replication.rules.durability import CommitRule
+from clussvc.replication.rules.modes import NODE_PROPERTIES
+from clussvc.replication.rules.replica_lag import Observation
+from clussvc.resource_manager.hooks.results import HostNeeds
+from clussvc.resource_manager.hooks.views import NodeView, ResourceView
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.sdk import paths
 from clussvc.resources.sdk.errors import CallAborted
 from clussvc.resources.sdk.validation import TRIAL_ID, as_problems
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Properties, Resource, text_property
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
-from clussvc.resources.types.replica_type import ReplicaType
 from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
 from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script, script_exposure
 from clussvc.resources.types.script.ready_scripts import script_needs
 from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading, shows_health
 from clussvc.resources.types.script.suspension import is_declared, obstacle_in
-from clussvc.resources.value_rules import check_absolute
 
 PROBE_TIMEOUT_S: Final = 1.0
 """How long a probe waits for the health checks of a script."""

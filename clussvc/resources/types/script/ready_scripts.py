@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.resources.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort
-from clussvc.resources.hooks.views import ResourceView
+from clussvc.resource_manager.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort
+from clussvc.resource_manager.hooks.views import ResourceView
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 
 _REDIS_UNITS: Final = tuple(

@@ -27,15 +27,15 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.traits import Capability
 from clussvc.model.service_log.resource_logs import ExternalLog
-from clussvc.resources.hooks.results import HostNeeds, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.value_rules import check_service
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property, update_warning
 from clussvc.resources.types.service import systemctl, unit_family, unit_guard, unit_override, unit_warnings
 from clussvc.resources.types.service.init_script import InitScript, check_installed
 from clussvc.resources.types.service.systemd_unit import SystemdUnit, check_startable
-from clussvc.resources.value_rules import check_service
 
 KILL_TIMEOUT_MS: Final = 3_000
 """Timeout for killing the service. The monitor retries, and gives up shortly afterwards."""

@@ -16,8 +16,8 @@ from typing import Any, ClassVar, Final
 
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.hooks.results import HostNeeds, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.sdk.server_checks import root_only_directory
 from clussvc.resources.type_info import ResourceTypeInfo

@@ -18,7 +18,7 @@ from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.resources.traits import ADDRESS_KIND, DISK_KIND, Capability
 from clussvc.model.states import ResourceState
-from clussvc.resources.known_types import has_capability
+from clussvc.resource_manager.known_types import has_capability
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.values import domains
 

@@ -12,8 +12,8 @@ from functools import lru_cache
 from itertools import product
 from typing import Final
 
-from clussvc.resources.hooks.results import Verdict
-from clussvc.resources.hooks.views import Change, ClusterView, ResourceView
+from clussvc.resource_manager.hooks.results import Verdict
+from clussvc.resource_manager.hooks.views import Change, ClusterView, ResourceView
 from clussvc.resources.types.shares.values.samba_settings import by_key, is_false
 
 SERVER, SHARE, GANESHA, KERNEL = "File Server", "File Share", "NFS Share", "Kernel NFS Share"

@@ -24,9 +24,9 @@ from clussvc.model.config import INSTANCE_SIGN, Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX, LogEntry
 from clussvc.model.user_input.text import readable
+from clussvc.monitor.logs.store import StoredLog, resource_of, store_directory
 from clussvc.ports import ClusterAccess
-from clussvc.resources.hooks.calls import HookCall
-from clussvc.resources.monitor.logs.store import StoredLog, resource_of, store_directory
+from clussvc.resource_manager.hooks.calls import HookCall
 from clussvc.service.queries.resource_logs.journal import UnitJournal
 from clussvc.service.queries.resource_logs.log_file import LogFile
 

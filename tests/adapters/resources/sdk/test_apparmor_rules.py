@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.resources.hooks.results import HostServer
+from clussvc.resource_manager.hooks.results import HostServer
 from clussvc.resources.sdk import apparmor
 from clussvc.resources.types.shares.preload import SYNCOPS_DIRECTORY
 from clussvc.setup.host_check import missing_rules

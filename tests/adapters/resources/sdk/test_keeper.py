@@ -16,10 +16,10 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.switchover import PrimaryView, ReplicaView
+from clussvc.monitor.calls.replica_reporter import ReplicaReporter
 from clussvc.plugin.replication import CommitRule, Copies, Leadership, Observation, ReplicaConnection, ReplicaType
-from clussvc.resources.monitor.calls.replica_reporter import ReplicaReporter
-from clussvc.resources.sdk.replication import keeper
-from clussvc.resources.sdk.switchover import SwitchoverLink
+from clussvc.replication.sdk import keeper
+from clussvc.replication.sdk.switchover import SwitchoverLink
 
 NAMES = "ABCD"
 SEEDS = 5

@@ -12,7 +12,7 @@ from clussvc.metrics.replication import replication_families
 from cluster_cli.output.overview import replication_of
 from tests.unit.diagnostics.samples import MEMBER, healthy, report
 from tests.unit.groups.test_promotion import world_of
-from tests.unit.resources.hooks import samples
+from tests.unit.resource_manager.hooks import samples
 
 
 def with_agent(config, name, **private):

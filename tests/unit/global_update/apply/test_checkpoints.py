@@ -15,7 +15,7 @@ from clussvc.global_update.updates import DeleteResource, SaveCheckpoint, SetChe
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.reports import Report
-from clussvc.resources.checkpoints import checkpoint_id, checkpoint_specs, size_limits
+from clussvc.resource_manager.checkpoints import checkpoint_id, checkpoint_specs, size_limits
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
 
 R = ResourceId("r")

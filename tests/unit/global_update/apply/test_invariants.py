@@ -142,8 +142,8 @@ from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.security.api_tokens import ApiToken
 from clussvc.model.settings import FAILOVER_HISTORY_MAX, JOIN_TOKENS_MAX, RECENT_REQUESTS_MAX
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.checkpoints import checkpoint_id
-from clussvc.resources.dependency import graph_of
+from clussvc.resource_manager.checkpoints import checkpoint_id
+from clussvc.resource_manager.dependency import graph_of
 from tests.unit.global_update.world import CORE, SECRET, SQL, WEB, parallel_nodes, resource, three_nodes
 
 BASE = three_nodes().do(resource(ResourceId("r4"), SQL), resource(ResourceId("r5"), SQL)).config

@@ -25,7 +25,7 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
 from clussvc.model.states import MoveCause
-from clussvc.resources.known_types import find_type
+from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.unit.global_update.world import APP, CREATE_CLUSTER, DISK, N1, N2, SQL, WEB, World, join, three_nodes
 

@@ -27,7 +27,7 @@ from clussvc.model.ids import RequestId
 from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
+from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
 from tests.unit.global_update.apply.test_resource_types import newest, refused
 from tests.unit.global_update.world import (
     APP,

@@ -15,7 +15,7 @@ from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus, Set
 from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetRequested
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
+from clussvc.replication.rules.sync_set_proposals import SyncSetProposals
 from tests.unit.global_update.apply.test_sync_set import code, released, sync_set_update, world  # noqa: F401
 from tests.unit.global_update.world import APP, N1, N2, N3, SQL
 

@@ -11,7 +11,7 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.monitor_messages import EverythingTerminated, ResourceReported
 from clussvc.model.states import NodePhase, ResourceState
 from clussvc.model.view import LiveView
-from clussvc.resources.state_machine import LocalResource
+from clussvc.resource_manager.state_machine import LocalResource
 
 ONLINE = {"type": "Generic Application", "persistent_state": True, "state": ResourceState.ONLINE}
 CONFIG = Config(

@@ -10,7 +10,7 @@ from clussvc.global_update.updates import ResourcesStable, SetResourceProperties
 from clussvc.groups.owner.unproven import CHANGED_ONLINE_MS
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.resources.state_machine import STABLE_AFTER_MS
+from clussvc.resource_manager.state_machine import STABLE_AFTER_MS
 from tests.unit.global_update.world import APP, SQL, resource, three_nodes
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
 

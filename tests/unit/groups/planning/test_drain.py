@@ -18,7 +18,7 @@ from clussvc.model.config import PARALLEL_TYPE
 from clussvc.model.ids import RequestId
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.resources.known_types import known_types
+from clussvc.resource_manager.known_types import known_types
 from clussvc.resources.types.catalogue import built_in_type
 from tests.unit.groups.samples import N1, N2, N3, NOW_MS, SQL, cluster, group, resource
 

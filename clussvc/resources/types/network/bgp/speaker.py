@@ -16,8 +16,8 @@ from typing import Any, ClassVar, Final
 from clussvc.linux.files import write_atomically
 from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
-from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort
-from clussvc.resources.hooks.views import NodeView, ResourceView
+from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort
+from clussvc.resource_manager.hooks.views import NodeView, ResourceView
 from clussvc.resources.sdk.server import ServerType, Values, items
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource, update_warning

@@ -22,8 +22,8 @@ import msgspec
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import encodable
-from clussvc.resources.cloud.provider import Fault, ProviderError, Reading, Write
-from clussvc.resources.cloud.settings import CloudSettings
+from clussvc.resource_manager.cloud.provider import Fault, ProviderError, Reading, Write
+from clussvc.resource_manager.cloud.settings import CloudSettings
 from clussvc.resources.types.network.cloud.providers import PROVIDERS
 
 if TYPE_CHECKING:

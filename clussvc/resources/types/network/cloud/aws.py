@@ -9,8 +9,8 @@ import ipaddress
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from clussvc.resources.cloud.provider import Fault, ProviderError, Reading, Write
-from clussvc.resources.cloud.settings import CloudSettings
+from clussvc.resource_manager.cloud.provider import Fault, ProviderError, Reading, Write
+from clussvc.resource_manager.cloud.settings import CloudSettings
 from clussvc.resources.types.network.cloud.ec2 import Ec2
 from clussvc.resources.types.network.cloud.identity import own_interfaces
 

@@ -10,8 +10,8 @@ import functools
 from typing import Any, Final
 
 from clussvc import masking
-from clussvc.resources.cloud.provider import Fault, ProviderError
-from clussvc.resources.cloud.settings import CloudSettings
+from clussvc.resource_manager.cloud.provider import Fault, ProviderError
+from clussvc.resource_manager.cloud.settings import CloudSettings
 
 CONNECT_TIMEOUT_S: Final = 3.0
 MESSAGE_LENGTH_MAX: Final = 150

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from clussvc.linux.net import rtnetlink
-from clussvc.resources.cloud.provider import Fault, ProviderError
+from clussvc.resource_manager.cloud.provider import Fault, ProviderError
 
 
 def own_interfaces(name: str) -> dict[str, frozenset[str]]:

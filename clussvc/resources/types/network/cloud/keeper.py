@@ -1,5 +1,5 @@
 """The thread that takes an address through a cloud API and keeps it on this node, by the rules in
-:mod:`clussvc.resources.cloud.rules`.
+:mod:`clussvc.resource_manager.cloud.rules`.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ from typing import Final
 
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
-from clussvc.resources.cloud import rules
-from clussvc.resources.cloud.settings import CloudSettings
+from clussvc.resource_manager.cloud import rules
+from clussvc.resource_manager.cloud.settings import CloudSettings
 from clussvc.resources.types.base import Resource, update_warning
 from clussvc.resources.types.network.cloud.api_process import ApiProcess
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from clussvc.linux.files import sync_directory
 from clussvc.linux.guarded import GuardedPath
-from clussvc.resources.sdk.replication.kept_data import KeptData, disk_usage_bytes
+from clussvc.replication.sdk.kept_data import KeptData, disk_usage_bytes
 from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in, quoted

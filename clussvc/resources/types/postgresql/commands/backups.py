@@ -8,6 +8,7 @@ from typing import Any
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import UNREACHABLE
+from clussvc.replication.operations.replica_set import failure
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.commands import procedure
 from clussvc.resources.types.postgresql.commands.database import Database
@@ -19,7 +20,6 @@ from clussvc.resources.types.postgresql.operations.repository import (
     other_repository,
     time_text,
 )
-from clussvc.resources.types.replication.operations.replica_set import failure
 from cluster_cli.commands.declaration import argument, change, flag, option, query
 from cluster_cli.commands.kinds import GROUP, TEXT, Choice, Number, Word
 from cluster_cli.output import tables, terminal

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc.replication.commands.replicas import Replicas
+from clussvc.replication.operations.replica_set import failure
 from clussvc.resources.types.postgresql.operations import database, jobs
-from clussvc.resources.types.replication.commands.replicas import Replicas
-from clussvc.resources.types.replication.operations.replica_set import failure
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session
 
 

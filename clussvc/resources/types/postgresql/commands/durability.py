@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc.replication.commands.durability import MODE_OPTIONS, NODE_OPTIONS, set_mode, set_node
 from clussvc.resources.types.postgresql.commands.database import Database
-from clussvc.resources.types.replication.commands.durability import MODE_OPTIONS, NODE_OPTIONS, set_mode, set_node
 from cluster_cli.commands.declaration import change
 from cluster_cli.output.render import Screen
 from cluster_cli.session import Session

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from clussvc.replication.commands.data import discard_kept, list_kept, refuse_during_operation
 from clussvc.resources.types.postgresql.commands.database import Database
 from clussvc.resources.types.postgresql.operations.data_exchange import STAGED, node_states
 from clussvc.resources.types.postgresql.operations.database import refuse_during_upgrade
-from clussvc.resources.types.replication.commands.data import discard_kept, list_kept, refuse_during_operation
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import (
     GROUP,

@@ -6,10 +6,10 @@ import time
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
+from clussvc.replication.commands.durability import wait_limit_s
+from clussvc.replication.commands.replicas import POLL_INTERVAL_S
+from clussvc.replication.operations.replica_set import failure
 from clussvc.resources.types.postgresql.commands.database import Database
-from clussvc.resources.types.replication.commands.durability import wait_limit_s
-from clussvc.resources.types.replication.commands.replicas import POLL_INTERVAL_S
-from clussvc.resources.types.replication.operations.replica_set import failure
 from cluster_cli.commands import preview
 from cluster_cli.commands.declaration import argument, change, query
 from cluster_cli.commands.kinds import (

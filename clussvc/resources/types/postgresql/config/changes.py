@@ -9,8 +9,8 @@ from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.durability import node_entries
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.suggestions import command
-from clussvc.resources.hooks.results import HostServer, Verdict
-from clussvc.resources.hooks.views import Change, ResourceView, Values
+from clussvc.resource_manager.hooks.results import HostServer, Verdict
+from clussvc.resource_manager.hooks.views import Change, ResourceView, Values
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.types.postgresql.backup.pgbackrest import pairs
 from clussvc.resources.types.postgresql.config.openings import hba_openings

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from clussvc.model.security.access_lists import mistyped_network
-from clussvc.resources.hooks.results import Verdict
+from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resources.sdk.change_checks import lifted_restriction, opening
 from clussvc.resources.sdk.server import Values, items
 

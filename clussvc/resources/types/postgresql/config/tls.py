@@ -16,12 +16,12 @@ from typing import Final
 
 from clussvc.linux.guarded import GuardedPath, UnsafePathError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import update_warning
 from clussvc.resources.types.postgresql.server.layout import TLS_REQUIRED
 from clussvc.resources.types.postgresql.server.user_access import copy_in_memory
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
-from clussvc.resources.value_rules import check_absolute
 
 FILES: Final = ("TlsCertificate", "TlsKey", "TlsAuthority")
 EXPIRY_WARNING_S: Final = 30 * 86_400

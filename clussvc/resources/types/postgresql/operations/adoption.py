@@ -12,6 +12,7 @@ from clussvc.api.requests import Change
 from clussvc.operations.cluster import Aborted, Cluster, Failed
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import failure, set_private
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import groups
 from clussvc.resources.types.postgresql.operations.creation import READER_TYPE, Creation, create_once, group_exists
@@ -27,7 +28,6 @@ from clussvc.resources.types.postgresql.operations.database import (
 from clussvc.resources.types.postgresql.operations.jobs import run_job
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
 from clussvc.resources.types.postgresql.operations.reports import Findings, dismissing, set_outcome
-from clussvc.resources.types.replication.operations.replica_set import failure, set_private
 
 _PROPERTIES: Final = {"folder": "Folder", "port": "Port", "programs": "ProgramFolder"}
 

@@ -11,13 +11,13 @@ from clussvc.operations.cluster import Failed, Outcome, WaitState
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
 from clussvc.operations.waits import wait_for
+from clussvc.replication.operations.replica_set import failure, require
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import groups, repository
 from clussvc.resources.types.postgresql.operations.creation import REPLICA_TYPE
 from clussvc.resources.types.postgresql.operations.database import Database, database_of, lock_database, usage_error
 from clussvc.resources.types.postgresql.operations.reports import dismissing, set_outcome
 from clussvc.resources.types.postgresql.operations.repository import location_of
-from clussvc.resources.types.replication.operations.replica_set import failure, require
 
 SYNC_TIMEOUT_S: Final = 60.0
 HOOKS: Final = {"command": "BackupCommand", "archive_command": "BackupArchiveCommand"}

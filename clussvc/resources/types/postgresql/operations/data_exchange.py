@@ -17,11 +17,11 @@ from clussvc.operations.cluster import Aborted, Failed
 from clussvc.operations.jobs import UNREACHABLE
 from clussvc.operations.kind import Action, Plan, Step
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import failure, start_time
 from clussvc.resources.types.postgresql.operations import groups
 from clussvc.resources.types.postgresql.operations.database import RESTORE_RECORD, Database, Record, database_of
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
 from clussvc.resources.types.postgresql.operations.reports import set_outcome
-from clussvc.resources.types.replication.operations.replica_set import failure, start_time
 
 STAGED: Final = "restore"
 

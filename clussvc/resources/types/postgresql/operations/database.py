@@ -12,9 +12,9 @@ from clussvc.api.support.arguments import assigned
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Planner
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import ReplicaSet, failure
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations.jobs import run_job
-from clussvc.resources.types.replication.operations.replica_set import ReplicaSet, failure
 
 RESTORE_RECORD: Final = "State.Restore"
 UPGRADE_RECORD: Final = "State.Upgrade"

@@ -11,8 +11,8 @@ from clussvc.operations import waits
 from clussvc.operations.cluster import Outcome, WaitState
 from clussvc.operations.jobs import NODE_RETURN_S, UNREACHABLE
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import failure, require
 from clussvc.resources.types.postgresql.operations.database import Database
-from clussvc.resources.types.replication.operations.replica_set import failure, require
 
 HasNewData = Callable[[str], bool]
 """Returns whether a node has the data that the operation has put in place, and they have not been promoted yet."""

@@ -8,17 +8,17 @@ from clussvc import api
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
-from clussvc.resources.types.postgresql import requests
-from clussvc.resources.types.postgresql.operations.database import database_of, lock_database
-from clussvc.resources.types.postgresql.operations.reports import set_outcome
-from clussvc.resources.types.replication.operations.rebuild import (
+from clussvc.replication.operations.rebuild import (
     await_copy,
     check_dispensable,
     move_readers,
     start_replica,
     stop_and_await_removal,
 )
-from clussvc.resources.types.replication.operations.replica_set import failure, start_time
+from clussvc.replication.operations.replica_set import failure, start_time
+from clussvc.resources.types.postgresql import requests
+from clussvc.resources.types.postgresql.operations.database import database_of, lock_database
+from clussvc.resources.types.postgresql.operations.reports import set_outcome
 
 
 def plan(cluster: Planner, group: str, node: str) -> Plan:

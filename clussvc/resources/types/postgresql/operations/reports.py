@@ -17,7 +17,7 @@ from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import JobFailed
 from clussvc.operations.kind import Plan
 from clussvc.operations.run import Run
-from clussvc.resources.types.replication.operations.replica_set import failure
+from clussvc.replication.operations.replica_set import failure
 
 _LABELS: Final = {"problems": "Problem", "risks": "Warning", "notes": "Note"}
 

@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import failure
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import data_exchange, groups
 from clussvc.resources.types.postgresql.operations.creation import Creation, create_once, group_exists
@@ -35,7 +36,6 @@ from clussvc.resources.types.postgresql.operations.jobs import abort_job, run_jo
 from clussvc.resources.types.postgresql.operations.recovery_target import lost_commits, target_of
 from clussvc.resources.types.postgresql.operations.reports import dismissing
 from clussvc.resources.types.postgresql.operations.repository import location_of, other_repository
-from clussvc.resources.types.replication.operations.replica_set import failure
 
 _NOT_INHERITED: Final = re.compile(r"\s*(archive_|restore_command|recovery_|max_logical_replication_workers)", re.I)
 """With these settings, a copy would write into the archive of the original or take changes that are meant for it."""

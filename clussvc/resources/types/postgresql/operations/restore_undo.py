@@ -6,6 +6,7 @@ from typing import Final
 
 from clussvc.operations.kind import Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import failure
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import data_exchange, groups
 from clussvc.resources.types.postgresql.operations.data_exchange import (
@@ -20,7 +21,6 @@ from clussvc.resources.types.postgresql.operations.database import RESTORE_RECOR
 from clussvc.resources.types.postgresql.operations.remedies import how_to_finish
 from clussvc.resources.types.postgresql.operations.reports import set_outcome
 from clussvc.resources.types.postgresql.operations.restore import DISMISS, lock_for_exchange
-from clussvc.resources.types.replication.operations.replica_set import failure
 
 
 def plan(cluster: Planner, group: str, label: str | None = None, node: str | None = None) -> Plan:

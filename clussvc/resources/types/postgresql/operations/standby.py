@@ -10,6 +10,7 @@ from clussvc.api.requests import Change
 from clussvc.operations.cluster import Aborted, Cluster, Failed
 from clussvc.operations.kind import Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import failure, set_private
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import groups
 from clussvc.resources.types.postgresql.operations.creation import Creation, create_once, group_exists
@@ -23,7 +24,6 @@ from clussvc.resources.types.postgresql.operations.database import (
 from clussvc.resources.types.postgresql.operations.jobs import run_job
 from clussvc.resources.types.postgresql.operations.reports import Findings, require_force, set_outcome
 from clussvc.resources.types.postgresql.operations.repository import require_pairs
-from clussvc.resources.types.replication.operations.replica_set import failure, set_private
 
 RECONNECT_TIMEOUT_S: Final = 20.0
 """How long the nodes may take to stream again after the source has restarted or switched over."""

@@ -9,6 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
+from clussvc.replication.operations.replica_set import failure, start_time
 from clussvc.resources.types.postgresql import requests
 from clussvc.resources.types.postgresql.operations import groups
 from clussvc.resources.types.postgresql.operations.database import (
@@ -34,7 +35,6 @@ from clussvc.resources.types.postgresql.operations.upgrade_steps import (
     open_record,
     rollback_values,
 )
-from clussvc.resources.types.replication.operations.replica_set import failure, start_time
 
 
 def plan_upgrade(cluster: Planner, group: str, version: int, programs: str = "", force: bool = False) -> Plan:

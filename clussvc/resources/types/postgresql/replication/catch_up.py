@@ -1,6 +1,6 @@
 """Promotion after quorum commit: compares the local standby with others, and fetches the WAL that it lacks.
 
-:mod:`clussvc.resources.replicas.read_quorum` makes the decisions.
+:mod:`clussvc.replication.rules.read_quorum` makes the decisions.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.suggestions import command
-from clussvc.resources.replicas.read_quorum import PeerReport, Verdict, WalEnd, decide
-from clussvc.resources.sdk.replication.keeper import recorded_set
+from clussvc.replication.rules.read_quorum import PeerReport, Verdict, WalEnd, decide
+from clussvc.replication.sdk.keeper import recorded_set
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.replication.peers import Peer
 from clussvc.resources.types.postgresql.replication.sync import create_slot_sql, node_of

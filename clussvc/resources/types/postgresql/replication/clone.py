@@ -16,6 +16,7 @@ from typing import Final
 from clussvc.linux.guarded import GuardedPath
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
@@ -31,7 +32,6 @@ from clussvc.resources.types.postgresql.replication.transfer import transfer
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
 from clussvc.resources.types.postgresql.server.origin import Origin, may_replace, origin_of, record_origin
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
-from clussvc.resources.value_rules import check_absolute
 
 NEW: Final = "clussvc-new"
 OLD: Final = "clussvc-old"

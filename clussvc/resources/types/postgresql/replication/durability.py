@@ -1,4 +1,4 @@
-"""The properties and server settings of the durability modes; see :mod:`clussvc.resources.replicas.durability`."""
+"""The properties and server settings of the durability modes; see :mod:`clussvc.replication.rules.durability`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.durability import DELAY_MAX_S, NodeOptions, node_entries, parse_delay
-from clussvc.resources.replicas import modes
+from clussvc.replication.rules import modes
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.origin import origin_of

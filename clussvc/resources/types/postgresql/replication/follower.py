@@ -2,7 +2,7 @@
 
 A replica that has diverged from the primary is rewound (pg_rewind), or replaced by a base backup if the cluster created
 it. That happens only while no commit waits for it. It is then outside the synchronous set and cannot be promoted (see
-:mod:`clussvc.resources.replicas.sync_set`), so nothing depends on its data. A data directory of any other origin (see
+:mod:`clussvc.replication.rules.sync_set`), so nothing depends on its data. A data directory of any other origin (see
 :mod:`..server.origin`) is compared with the primary before it is connected, and is kept if it contains anything that
 the primary lacks.
 """

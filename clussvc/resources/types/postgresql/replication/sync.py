@@ -1,6 +1,6 @@
 """Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names``.
 
-This is the server's part of :mod:`clussvc.resources.sdk.replication.keeper`, which chooses the steps.
+This is the server's part of :mod:`clussvc.replication.sdk.keeper`, which chooses the steps.
 
 **Which replicas count.** A server trusts the WAL positions that a replica reports. A replica that was ahead of this
 primary at its promotion, however, reports positions on another timeline. A replica's application_name therefore
@@ -28,11 +28,11 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
-from clussvc.resources.replicas.durability import CommitRule
-from clussvc.resources.replicas.replica_lag import Observation, ReplicaConnection
-from clussvc.resources.replicas.statuses import Wording
-from clussvc.resources.replicas.sync_set import Names
-from clussvc.resources.sdk.replication.keeper import (
+from clussvc.replication.rules.durability import CommitRule
+from clussvc.replication.rules.replica_lag import Observation, ReplicaConnection
+from clussvc.replication.rules.statuses import Wording
+from clussvc.replication.rules.sync_set import Names
+from clussvc.replication.sdk.keeper import (
     FAST_POLL_INTERVAL_S,
     FAST_POLL_PERIOD_S,
     RECORD_EVERY_S,

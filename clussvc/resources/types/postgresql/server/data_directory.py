@@ -22,9 +22,9 @@ from clussvc.linux.process.procfs import all_processes
 from clussvc.linux.storage.free_space import free_space
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resource_manager.value_rules import check_absolute
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server.installation import postgresql_directories, server_package
-from clussvc.resources.value_rules import check_absolute
 
 INSTALL_ROOT: Final = "/usr/lib/postgresql"
 """Debian and its derivatives have a directory for each major version below this one."""

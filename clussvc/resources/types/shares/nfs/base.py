@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from clussvc.resources.hooks.paths import escape_problem
-from clussvc.resources.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
-from clussvc.resources.hooks.views import Change, NodeView, ResourceView
+from clussvc.resource_manager.hooks.paths import escape_problem
+from clussvc.resource_manager.hooks.results import HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.resource_manager.hooks.views import Change, NodeView, ResourceView
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.sdk.paths import addresses
 from clussvc.resources.types.base import ResourceType

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator, Sequence
 
-from clussvc.resources.hooks.results import Verdict
+from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resources.sdk.change_checks import lifted_restriction, opening
 from clussvc.resources.sdk.server import Values
 from clussvc.resources.types.shares.nfs.access import NO_ADDRESS, Kind, Level, Rule, from_exports

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from clussvc.resources.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict
-from clussvc.resources.hooks.views import Change, ResourceView
+from clussvc.resource_manager.hooks.results import FilePattern, HostNeeds, HostServer, OpenPort, Verdict
+from clussvc.resource_manager.hooks.views import Change, ResourceView
 from clussvc.resources.sdk.change_checks import access_verdicts
 from clussvc.resources.sdk.paths import RUNTIME_ROOT
 from clussvc.resources.types.shares.overlaps import SERVER, SHARE, overlap_warnings

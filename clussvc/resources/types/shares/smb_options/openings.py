@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.security.access_lists import NOBODY, mistyped_network
-from clussvc.resources.hooks.results import Verdict
+from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resources.sdk.change_checks import lifted_restriction, opening
 from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.smb_options.properties import Values, settings_of

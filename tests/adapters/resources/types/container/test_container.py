@@ -13,7 +13,7 @@ from unittest.mock import Mock
 import pytest
 
 from clussvc.model.monitor_messages import OpenResource, ResourceLogged
-from clussvc.resources.monitor.logs.store import StoredLog, store_directory
+from clussvc.monitor.logs.store import StoredLog, store_directory
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.container import selinux
 from clussvc.resources.types.container.container import PODMAN, Container

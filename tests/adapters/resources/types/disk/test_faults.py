@@ -11,7 +11,7 @@ import pytest
 
 from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, ResourceLogged
 from clussvc.model.states import ResourceState
-from clussvc.resources.monitor.logs.store import StoredLog, store_directory
+from clussvc.monitor.logs.store import StoredLog, store_directory
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
 from tests.loop_devices import ATTACH_LOOP
 from tests.waiting import wait_until

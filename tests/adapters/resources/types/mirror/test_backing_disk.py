@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux.storage import drbd
-from clussvc.resources.replicas.mirror import Trust
+from clussvc.replication.rules.mirror import Trust
 from clussvc.resources.types.mirror.backing_disk import (
     DiskRecord,
     file_system_uuid,

@@ -11,7 +11,7 @@ import pytest
 from clussvc.linux.storage import drbd
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import MirrorView
-from clussvc.resources.replicas.mirror import Disk, DrbdState, Link
+from clussvc.replication.rules.mirror import Disk, DrbdState, Link
 from clussvc.resources.types.mirror import backing_disk, local_mirror, mirrored_disk, owner
 from clussvc.resources.types.mirror.settings import Settings
 

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from clussvc.resources.replicas.mirror import Disk, DrbdState
+from clussvc.replication.rules.mirror import Disk, DrbdState
 from clussvc.resources.types.mirror import local_mirror
 
 

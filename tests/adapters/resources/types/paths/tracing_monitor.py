@@ -67,7 +67,7 @@ if __name__ == "__main__":
     for function_name in ("open", "stat", "lstat", "readlink"):
         setattr(os, function_name, trace.with_paths(getattr(os, function_name)))
     # The monitor wraps os.open too, and must find ours when it is imported.
-    from clussvc.resources.monitor.entry_points import EntryPoints
+    from clussvc.monitor.entry_points import EntryPoints
     from clussvc.service.monitor_main import main
 
     EntryPoints.poll = trace.with_calls(EntryPoints.poll)

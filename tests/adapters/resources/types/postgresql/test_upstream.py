@@ -20,7 +20,7 @@ import pytest
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ResourceSpec, WarningChanged
 from clussvc.model.resources.replicas import WalHistory
-from clussvc.resources.monitor.wait import poll_until_true
+from clussvc.monitor.wait import poll_until_true
 from clussvc.resources.types.postgresql.replication.clone import CloneWorker
 from clussvc.resources.types.postgresql.replication.upstream import Upstream
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout

@@ -1,0 +1,71 @@
+"""The planned stop of a resource that is still starting.
+
+A start may never finish, so it is interrupted unless it finishes at once. Its service is then asked to stop, in the way
+that ``ResourceType.stop_during_start`` declares. The termination that follows undoes changes and verifies the stop.
+"""
+
+from __future__ import annotations
+
+import time
+from typing import Final
+
+from clussvc.linux.syscalls import monotonic_ms
+from clussvc.model.errors import ClusterError
+from clussvc.monitor.calls.workers import Call
+from clussvc.monitor.entry_points import (
+    LATE_RETURN_MS,
+    MAY_STILL_RUN,
+    QUERY_TIMEOUT_MS,
+    EntryPoints,
+    retry_until_known,
+)
+from clussvc.monitor.resource_slot import ResourceSlot, TypeInstance
+from clussvc.resources.sdk.errors import describe_error
+
+FINISH_MS: Final = 1_000
+"""How long any start may continue. Most finish by then, and a new process has installed its signal handlers."""
+WAIT_STEP_MS: Final = 10
+"""A wait is divided into steps, because a call can be aborted only between them."""
+
+
+def stop_during_start(entry: EntryPoints, slot: ResourceSlot, start: Call) -> None:
+    """Stop the resource whose online call is ``start``. Unless ``slot.has_started``, a termination must follow."""
+    handle = slot.handle
+    has_returned = _returns(start, 0 if handle.is_waiting else FINISH_MS)
+    if not has_returned and slot.instance is not None and slot.instance.stop_during_start == "finish":
+        has_returned = _returns(start, handle.pending_timeout_ms)
+    if not has_returned:
+        start.abort()
+        runs_command = handle.interrupt_command_of(start)
+        _returns(start, handle.pending_timeout_ms // 2 if runs_command else LATE_RETURN_MS)
+    handle.still_busy()
+    if slot.has_started:
+        entry.offline(slot)
+    elif slot.instance is not None and slot.instance.stop_during_start != "finish":
+        _stop_unfinished(slot, slot.instance)
+    elif slot.instance is not None and not has_returned:
+        handle.report_kill("its start did not finish in time, and cannot be interrupted cleanly")
+
+
+def _stop_unfinished(slot: ResourceSlot, instance: TypeInstance) -> None:
+    handle = slot.handle
+    handle.stop_began_ms = monotonic_ms()
+    if instance.stop_during_start == "offline":
+        try:
+            retry_until_known(instance.offline, QUERY_TIMEOUT_MS)
+        except Exception as error:
+            if isinstance(error, ClusterError) and error.code in MAY_STILL_RUN:
+                raise
+            # A server that is not ready may refuse its stop command, and still obey a signal.
+            handle.log_warning(f"offline failed after an interrupted start: {describe_error(error)}")
+    handle.end_run()
+    handle.stop_processes(handle.stop_left_ms())
+
+
+def _returns(call: Call, limit_ms: int) -> bool:
+    deadline_ms = monotonic_ms() + limit_ms
+    while not call.finished.is_set():
+        if monotonic_ms() >= deadline_ms:
+            return False
+        time.sleep(WAIT_STEP_MS / 1000)
+    return True

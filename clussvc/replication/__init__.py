@@ -1,0 +1,1 @@
+"""What all replicated services share: the pure ``rules``, the ``sdk`` for their types, and ``cluster replica``."""

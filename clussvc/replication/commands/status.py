@@ -1,0 +1,54 @@
+"""``cluster replica status``: the role, synchronisation and lag of each replica, and the problems."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from typing import Any, Final
+
+from clussvc import api
+from clussvc.model.resources.durability import Durability
+from clussvc.replication.commands.replicas import Replicas
+from cluster_cli.commands.declaration import argument, flag, query
+from cluster_cli.commands.kinds import GROUP
+from cluster_cli.output import databases, overview, tables, terminal
+from cluster_cli.output.render import Screen
+from cluster_cli.session import STATUS_UNHEALTHY, Session
+
+_HEADINGS: Final = ("NODE", "ROLE", "IN SYNC", "LAG", "STATUS")
+
+
+@query("replica status")
+@argument("group", GROUP)
+@flag("--check", "Exit with code 3 unless the health is ok.")
+def status(session: Session, group: str, check: bool) -> Screen:
+    """Show the role and lag of each replica, and which are in sync."""
+    replicas = Replicas(session, group)
+    own, other = (session.call(api.group.health(name)) for name in (replicas.group, replicas.replica_group))
+    problems = [*own["problems"], *(problem for problem in other["problems"] if problem not in own["problems"])]
+    health = "degraded" if own["health"] == "ok" and other["health"] != "ok" else own["health"]
+    has_sync_set = bool(replicas.parts.get("has_sync_set"))
+    durability = Durability.of(replicas.properties(replicas.primary)).title if has_sync_set else None
+    facts = [
+        ("Service", replicas.group),
+        ("Health", health),
+        ("State", overview.state_of(own)),
+        ("Address", own["addresses"]),
+        ("Durability", durability or ("not managed by the cluster" if replicas.term else "no primary yet")),
+    ]
+    lines = [*tables.facts(facts, session.paint), ""]
+    lines += terminal.table(_HEADINGS, [_row(node, has_sync_set) for node in replicas.nodes], session.paint)
+    lines += overview.problem_section(problems, time.time_ns() // 1_000_000, session.paint)
+    data: dict[str, object] = {"group": replicas.group, "replica_group": replicas.replica_group, "health": health}
+    data |= {"durability": durability, "nodes": replicas.nodes, "problems": problems}
+    return Screen(text="\n".join(lines), data=data, status=STATUS_UNHEALTHY if check and health != "ok" else 0)
+
+
+def _row(node: Mapping[str, Any], has_sync_set: bool) -> list[str]:
+    is_replica = node["role"] != "primary"
+    text = node["status"] if node["role"] else "is not running" if node["up"] else "its node is down"
+    if is_replica and node["excluded"] and node["excluded"] not in text:
+        text = "; it ".join(filter(None, (text, node["excluded"])))
+    in_sync = ("yes" if node["in_sync"] else "no") if is_replica and has_sync_set else ""
+    lag = databases.amount(node["lag_bytes"], node["lag_ms"]) if is_replica else ""
+    return [cell or "-" for cell in (node["name"], node["role"], in_sync, lag, text)]

@@ -1,0 +1,42 @@
+"""The jobs that work on a replica's data, through the class methods of its type."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from typing import Any
+
+from clussvc.model.errors import ClusterError
+from clussvc.replication.replica_type import RebuildableType
+from clussvc.resources.sdk.jobs import Job, job
+from clussvc.resources.types.catalogue import TypeCatalogue
+
+
+def _type_of(context: Job) -> type[RebuildableType]:
+    kind = TypeCatalogue().find(context.type)
+    if not issubclass(kind, RebuildableType):
+        raise ClusterError("not-supported", f"the type {context.type} does not say where a replica keeps its data")
+    return kind
+
+
+@job()
+def inspect_directory(context: Job) -> str:
+    """Return the data directory."""
+    return str(_type_of(context).data_directory(context.values))
+
+
+@job()
+def inspect_kept(context: Job) -> list[dict[str, Any]]:
+    """Return the kept data."""
+    return [asdict(kept) for kept in _type_of(context).kept_data(context.values)]
+
+
+@job(exclusive=True)
+def set_aside(context: Job, label: str) -> None:
+    """Keep the data of the stopped replica."""
+    _type_of(context).set_data_aside(context.values, label)
+
+
+@job(exclusive=True, limit_s=0)
+def discard(context: Job, label: str) -> None:
+    """Delete kept data."""
+    _type_of(context).delete_kept_data(context.values, label)

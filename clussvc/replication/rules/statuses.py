@@ -1,0 +1,68 @@
+"""The status and replication lag of each replica, as a primary reports them to the planner and to administrators."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+
+from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
+from clussvc.replication.rules.replica_lag import ReplicationProgress
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Wording:
+    """A service's own terms in statuses and warnings."""
+
+    primary: str = "is the primary"
+    streams: str = "streams from the primary"
+    writes: str = "writes"
+    replay_advice: str = "Check the server and the long queries there"
+
+
+def replica_statuses(
+    primary: str,
+    wording: Wording,
+    progress: ReplicationProgress,
+    *,
+    in_sync: Collection[str],
+    remarked: Collection[str],
+    late: Mapping[str, int],
+    excluded: Mapping[str, str],
+) -> Iterator[ReplicaStatus]:
+    """Yield the status of the primary and of each replica.
+
+    ``in_sync`` are the replicas that have every acknowledged commit. They get the primary's promotion score, so that
+    the preferred owners decide among them. Those that are ``late`` in replay get their replay position instead,
+    because their promotion would take longer.
+    """
+    written, written_ms = progress.written
+    text = "; ".join([wording.primary, *remarked])
+    yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=text)
+    for node, (at, at_ms) in progress.replicas.items():
+        text = describe_replica(node, wording, progress)
+        if node in excluded:
+            text += f"; it {excluded[node]}"
+        elif node in late:
+            text += "; its replay is late"
+        yield ReplicaStatus(
+            node=node, fitness=late.get(node, written) if node in in_sync else at, until_ms=at_ms, words=text
+        )
+
+
+def describe_replica(node: str, wording: Wording, progress: ReplicationProgress) -> str:
+    """Return the state and lag of a replica, as words that follow "the replica on NODE"."""
+    if node not in progress.connected:
+        state = NOT_STREAMING
+    elif node in progress.stalled:
+        state = f"is connected but has stopped acknowledging {wording.writes}"
+    elif node in progress.on_probation:
+        state = f"{wording.streams} but must keep up for a while to count as in sync"
+    else:
+        state = wording.streams
+    if node not in progress.replicas:
+        return state
+    (written, written_ms), (at, at_ms) = progress.written, progress.replicas[node]
+    if at >= written:
+        lag = "with no lag" if node in progress.connected else "and will fall behind at the next write"
+        return f"{state}, {lag}"
+    return f"{state}, {written - at:,} bytes and {max(written_ms - at_ms, 0) / 1000:.1f} s behind"

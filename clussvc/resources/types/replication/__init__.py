@@ -1,1 +1,0 @@
-"""The commands for every replicated service: status, durability modes, rebuilding a replica, and kept data."""

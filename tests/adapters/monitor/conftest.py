@@ -1,0 +1,3 @@
+from tests.adapters.resources.conftest import driver
+
+__all__ = ["driver"]

@@ -1,0 +1,165 @@
+"""Spool files, the collector and the store, without a monitor."""
+
+import os
+import time
+
+import pytest
+
+from clussvc import masking
+from clussvc.model.service_log.resource_logs import LINE_BYTES_MAX
+from clussvc.monitor.logs import collector, resource_log, store
+from clussvc.monitor.logs.store import Line, StoredLog
+
+
+@pytest.fixture
+def logs(tmp_path):
+    (tmp_path / "default").mkdir()
+    made = collector.LogCollector(tmp_path / "default", lambda: None)
+    os.close(made.open_output("app"))
+    return made
+
+
+def write(logs, data, mode="ab"):
+    with open(logs.log_of("app").spool.path, mode) as file:
+        file.write(data)
+    logs.collect(["app.log"])
+
+
+def texts(tmp_path, position="", since_ms=0):
+    return [entry.text for entry in StoredLog(store.store_directory(tmp_path), "app").after(position, since_ms)]
+
+
+def test_lines_are_collected_once_however_the_file_is_opened(logs, tmp_path):
+    write(logs, b"appended\n")
+    write(logs, b"tick\n", "wb")
+    write(logs, b"tick\n", "wb")
+    write(logs, b"a longer line\n")
+    write(logs, b"at offset 0\n", "rb+")
+    logs.collect(None)
+
+    assert ["appended", "tick", "tick", "a longer line", "at offset 0"] == texts(tmp_path)
+
+
+def test_steady_output_is_complete_and_leaves_the_spool_small(logs, tmp_path):
+    lines = [f"{number} {'x' * 200}" for number in range(2_000)]
+    for start in range(0, len(lines), 100):
+        write(logs, "".join(f"{line}\n" for line in lines[start : start + 100]).encode())
+
+    assert lines == texts(tmp_path)
+    assert logs.log_of("app").spool.path.stat().st_blocks * 512 < 100_000
+
+
+def test_a_line_waits_for_its_end_unless_it_is_too_long(logs, tmp_path):
+    write(logs, b"one ")
+    write(logs, b"line\n" + b"x" * (LINE_BYTES_MAX + 1))
+    assert ["one line", "x" * LINE_BYTES_MAX] == texts(tmp_path)
+    assert logs.is_waiting
+
+    logs.collect([], flush=True)
+
+    assert "x" == texts(tmp_path)[-1]
+    assert not logs.is_waiting
+
+
+def test_the_last_output_spans_collected_and_waiting_output(logs):
+    log = logs.log_of("app")
+    write(logs, b"earlier run\n")
+    printed = log.printed_bytes()
+    write(logs, b"collected\n")
+    with open(log.spool.path, "ab") as file:
+        file.write(b"waiting\n")
+
+    assert "collected\nwaiting" == log.last_output(100, printed)
+    assert "ting" == log.last_output(5)
+
+
+def test_messages_are_bounded_while_nothing_collects(logs, tmp_path):
+    for _ in range(5_000):
+        logs.log_of("app").add("info", "x" * 1_000)
+    logs.collect([])
+
+    assert "were dropped" in texts(tmp_path)[0]
+    assert len(texts(tmp_path)) < resource_log.QUEUE_BYTES_MAX // 1_000
+
+
+def test_a_nearly_full_disk_costs_lines_and_leaves_a_marker(logs, tmp_path, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(collector, "FREE_BYTES_MIN", 1 << 62)
+        write(logs, b"lost\n")
+    write(logs, b"kept\n")
+
+    assert ["lines are missing here", "kept"] == [text.partition(":")[0] for text in texts(tmp_path)]
+
+
+def test_reading_continues_at_any_position_across_rotations_and_a_torn_record(tmp_path, monkeypatch):
+    monkeypatch.setattr(store, "FILE_BYTES_MAX", 1_000)
+    directory = store.store_directory(tmp_path)
+    directory.mkdir()
+    for number in range(100):
+        # Each writer is a new one, and the clock steps back.
+        StoredLog(directory, "app").append([Line(1_800_000_000_000 + number % 50, "output", b"%d" % number)])
+        if number == 0:
+            rotated_away = next(StoredLog(directory, "app").backwards()).position
+        if number == 90:
+            with open(directory / "app.log", "ab") as file:
+                file.write(b"1800000")
+    entries = [*StoredLog(directory, "app").backwards()][::-1]
+    kept = [entry.text for entry in entries]
+
+    assert 20 < len(kept) < 60
+    assert [*map(str, range(100 - len(kept), 100))] == kept
+    assert [kept[at + 1 :] for at in range(len(kept))] == [texts(tmp_path, entry.position) for entry in entries]
+    assert ["98", "99"] == texts(tmp_path, since_ms=1_800_000_000_048)
+    assert "rotated away" in texts(tmp_path, rotated_away)[0]
+
+
+def test_pruning_removes_expired_files_then_rotated_ones_then_the_largest(tmp_path):
+    for name, size in {"deleted.log": 1, "quiet.log": 10, "busy.log": 50, "busy.log.1": 20, "loud.log": 90}.items():
+        (tmp_path / name).write_bytes(b"x" * size)
+    os.utime(tmp_path / "deleted.log", (0, time.time() - store.RETENTION_S - 1))
+
+    store.prune(tmp_path, 170)
+    assert ["busy.log", "busy.log.1", "loud.log", "quiet.log"] == sorted(os.listdir(tmp_path))
+    store.prune(tmp_path, 100)
+    assert ["busy.log", "quiet.log"] == sorted(os.listdir(tmp_path))
+
+
+@pytest.fixture
+def secrets():
+    values = {"SecretEnvironment": ("S=Head1234567890Tail",), "Phrase": "één\ntwo\nthree"}
+    masking.know_properties("app", masking.Properties(values, {"phrase"}))
+    yield
+    masking.know_properties("app")
+
+
+def test_a_secret_is_masked_before_a_long_line_is_split(logs, tmp_path, secrets):
+    write(logs, b"0" * (LINE_BYTES_MAX - 9) + b"Head1234567890Tail\n")
+
+    assert ["***"] == [text.lstrip("0") for text in texts(tmp_path)]
+
+
+@pytest.mark.parametrize("secret", ["Head1234567890Tail", "één\ntwo\nthree"])
+def test_a_secret_is_masked_wherever_a_read_ends(logs, tmp_path, secrets, secret):
+    output = f"got {secret}.\n".encode()
+    for cut in range(len(output)):
+        write(logs, output[:cut])
+        write(logs, output[cut:])
+
+    assert ["got ***."] * len(output) == texts(tmp_path)
+
+
+def test_a_secret_is_masked_although_its_line_was_flushed(logs, tmp_path, secrets):
+    for part in (b"got Head12345", b"67890Tail.\n", b"an ordinary H"):
+        write(logs, part)
+        logs.collect([], flush=True)
+
+    assert ["got ***", "***.", "an ordinary H"] == texts(tmp_path)
+    assert not logs.is_waiting
+
+
+def test_messages_and_the_last_output_show_no_part_of_a_secret(logs, tmp_path, secrets):
+    logs.log_of("app").add("error", "got één\ntwo\nthree")
+    write(logs, b"got Head1234567890Tail.\n")
+
+    assert ["got ***", "got ***."] == texts(tmp_path)
+    assert "***." == logs.log_of("app").last_output(9)

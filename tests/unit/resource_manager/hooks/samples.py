@@ -1,0 +1,29 @@
+"""Test helpers that call the hooks of built-in types."""
+
+from clussvc.diagnostics.validate.resource_findings import verdict_findings
+from clussvc.global_update.apply.resource_types import with_types
+from clussvc.resource_manager.hooks.calls import HookCall
+from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.resources.types.hook_runner import run_hook
+
+
+def call_hook(config, call):
+    answers = run_hook(TypeCatalogue().find(call.type), with_types(config, built_in_declarations()), call)
+    assert not any(answer.error for answer in answers), answers
+    return answers
+
+
+def verdicts(config, resource, *names):
+    """Return the verdicts on setting these properties of the resource, or on its stored values."""
+    return call_hook(config, HookCall(hook="check_change", resources=(resource,), names=names))[0].verdicts
+
+
+def refusals(config, resource, *names):
+    return [one.sentence(resource.name) for one in verdicts(config, resource, *names) if one.kind == "refusal"]
+
+
+def findings(config):
+    """Return what the types add to a validation."""
+    originals = [resource for resource in config.resources.values() if resource.instance_of is None]
+    calls = (HookCall(hook="check_change", resources=(resource,)) for resource in originals)
+    return list(verdict_findings(config, {call.resources[0].id: call_hook(config, call)[0] for call in calls}))
