@@ -47,6 +47,8 @@ PARTS_OF_A_TYPE = {
 are pure, and nothing in the service imports its commands."""
 
 FEATURES = {
+    "clussvc.deployment": {"arguments": (CORE, "api"), "results": (CORE, "api")},
+    "clussvc.patching": {"results": (CORE, "api"), "rules": (CORE, "groups"), "node": (SERVICE, "service")},
     "clussvc.replication": {
         "rules": (CORE, "resource_manager"),
         **dict.fromkeys(("sdk", "replica_type", "jobs"), (ADAPTER, "resources")),
@@ -220,7 +222,7 @@ def is_allowed(module: str, imported: str) -> bool:
         return layer != CORE or imported in PURE_STANDARD_LIBRARY
     other_layer, other = component(imported)
     if layer == INTERFACE and other_layer != INTERFACE:
-        if part_of(imported) in ("values", "requests", "operations"):
+        if part_of(imported) in ("values", "requests", "results", "operations"):
             return True
         further = [each for user, names in WORKS_WITHOUT_A_SERVICE.items() if is_within(module, user) for each in names]
         return imported == "clussvc" or is_within(imported, *INTERFACES_MAY_IMPORT, *further)

@@ -30,7 +30,7 @@ from clussvc.admin import chunking
 from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
 from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX
 from clussvc.admin.wire import POLL_EVENTS_MAX as POLL_EVENTS_MAX
-from clussvc.api.requests import MODULES, Change, Query, R, Start, declaration_of
+from clussvc.api.requests import WORDS, Change, Query, R, Start, declaration_of
 from clussvc.api.requests import plain as plain_request
 from clussvc.api.support.sizes import check_request
 from clussvc.model.errors import ClusterError
@@ -560,7 +560,7 @@ class ClusterClient:
             self._open[object_] = self._endpoints[0].line(object_, connected)
         except (ChannelLost, CallRejected) as problem:
             connected.close()
-            if isinstance(problem, CallRejected) and not MODULES.get(object_, "").startswith("."):
+            if isinstance(problem, CallRejected) and object_ not in WORDS:
                 message = f"The answering node cannot serve {object_}: {problem}"
                 raise ClusterError("plugin-unavailable", message, remote=True) from problem
             raise ClusterError(

@@ -13,12 +13,11 @@ from __future__ import annotations
 import importlib
 from typing import TYPE_CHECKING
 
-from clussvc.api.requests import DECLARED, MODULES, Declaration
+from clussvc.api.requests import DECLARED, MODULES, WORDS, Declaration
 
 if TYPE_CHECKING:
     from clussvc.api import cluster as cluster
     from clussvc.api import configuration as configuration
-    from clussvc.api import deployment as deployment
     from clussvc.api import event_stream as event_stream
     from clussvc.api import fence as fence
     from clussvc.api import group as group
@@ -29,17 +28,21 @@ if TYPE_CHECKING:
     from clussvc.api import nlb as nlb
     from clussvc.api import node as node
     from clussvc.api import operation as operation
-    from clussvc.api import patch as patch
     from clussvc.api import resource as resource
     from clussvc.api import resource_type as resource_type
     from clussvc.api import token as token
     from clussvc.api import upkeep as upkeep
+    from clussvc.deployment import requests as deployment
+    from clussvc.patching import requests as patch
+
+    __all__ = ["declarations", "deployment", "find", "patch"]
 else:
 
     def __getattr__(name: str) -> object:
-        if f".{name}" not in MODULES.values():
-            raise AttributeError(name)
-        return importlib.import_module(f"{__name__}.{name}")
+        for object_, word in WORDS.items():
+            if word == name:
+                return importlib.import_module(MODULES[object_], __name__)
+        raise AttributeError(name)
 
 
 def find(object_: str, method: str) -> Declaration | None:

@@ -37,11 +37,17 @@ MODULES: Final = {
     "Token": ".token",
     "Nlb": ".nlb",
     **{manifest.object: f"{manifest.package}.requests" for manifest in BUILT_IN if manifest.object},
-    "Deployment": ".deployment",
+    "Deployment": "clussvc.deployment.requests",
     "Operation": ".operation",
-    "Patch": ".patch",
+    "Patch": "clussvc.patching.requests",
 }
 """The module of each object, except those of installed packages."""
+WORDS: Final = {
+    **{name: module[1:] for name, module in MODULES.items() if module.startswith(".")},
+    "Deployment": "deployment",
+    "Patch": "patch",
+}
+"""The name of each object in :mod:`clussvc.api` and in routes, except the objects that have a manifest."""
 
 Plain = dict[str, Any]
 """A JSON object whose keys are not declared."""

@@ -21,10 +21,10 @@ from clussvc.diagnostics.status.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.model.operations import running
-from clussvc.model.patching.runs import patch_runs
 from clussvc.model.problems import Health
 from clussvc.model.resources.deployments import in_effect
 from clussvc.model.states import ResourceState
+from clussvc.patching.values.runs import patch_runs
 from clussvc.resource_manager.known_types import is_disk
 
 

@@ -83,7 +83,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitor_messages import MonitorDied, MonitorReport
-from clussvc.model.patching.runs import PATCH_TOPIC
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import HistoryEntry
 from clussvc.model.settings import Timing
@@ -94,6 +93,8 @@ from clussvc.monitor.client.supervisor import MonitorSupervisor, on_steady_clock
 from clussvc.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
+from clussvc.patching.node.scheduler import PatchScheduler
+from clussvc.patching.values.runs import PATCH_TOPIC
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.disk.messages import Diverged
@@ -103,7 +104,6 @@ from clussvc.service.agents.server import AgentServer
 from clussvc.service.connections.worker import ConnectionResetter
 from clussvc.service.hot_restart import Handover, HotRestart, hand_over
 from clussvc.service.log_storage import LogContext, LogStorage
-from clussvc.service.patching.scheduler import PatchScheduler
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_files import load_tls_contexts, read_authority, read_key
@@ -546,7 +546,7 @@ class ClusterService(Runtime):
         self._patch_scheduler = PatchScheduler(self._backend)
 
     def _answer_patch(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
-        from clussvc.service.patching.jobs import answer_patch
+        from clussvc.patching.node.jobs import answer_patch
 
         return answer_patch(self._backend, self._node_config.data / "patch", question)
 

@@ -31,7 +31,7 @@ SECTIONS: Final = {
         "join": Subject("nodes.setup", "Make this machine a node of a cluster."),
         "status": Subject("diagnosis.status", "Show the health of the cluster or of one group."),
         "deploy": Subject(
-            "services.deploy", "Roll out a YAML file or a property; show the history; roll back.", "apply"
+            "clussvc.deployment.commands", "Roll out a YAML file or a property; show the history; roll back.", "apply"
         ),
         "template": Subject("services.types", "Show the templates, each of which creates a whole service."),
         "group": Subject("services.group", "Create, start, stop, move and configure groups."),
@@ -68,7 +68,7 @@ SECTIONS: Final = {
         "operation": Subject(
             "administration.operation", "Follow and cancel restores, upgrades and other long operations."
         ),
-        "patch": Subject("nodes.patch", "Update and reboot the nodes, one at a time.", "run"),
+        "patch": Subject("clussvc.patching.commands", "Update and reboot the nodes, one at a time.", "run"),
         "rebalance": Subject("services.maintenance", "Move running groups to better nodes."),
         "stop": Subject("nodes.whole_cluster", "Stop all groups, then all nodes."),
         "start": Subject("nodes.whole_cluster", "Start all nodes."),

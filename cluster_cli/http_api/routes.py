@@ -21,7 +21,7 @@ from typing import Annotated, Any, Final, NamedTuple, Union, get_args, get_origi
 import msgspec
 
 from clussvc import api
-from clussvc.api.requests import DECLARED, MODULES, Change, ChangeType, Declaration, QueryType, Start, StartType
+from clussvc.api.requests import DECLARED, WORDS, Change, ChangeType, Declaration, QueryType, Start, StartType
 from clussvc.api.support.arguments import Assigned, from_document
 from clussvc.api.support.signatures import type_hints
 from clussvc.model.messages import Message, encodable
@@ -173,8 +173,7 @@ class Route:
 @functools.cache
 def routes() -> dict[str, Route]:
     """Return the served requests of this release by name, such as ``group/move``."""
-    prefixes = {name: module.removeprefix(".") for name, module in MODULES.items()}
-    prefixes |= {manifest.object: manifest.word for manifest in BUILT_IN}
+    prefixes = WORDS | {manifest.object: manifest.word for manifest in BUILT_IN}
     served = (Route(one, prefixes[one.object]) for one in api.declarations() if one.nature != "console")
     return {route.name: route for route in served}
 

@@ -12,7 +12,7 @@ import pytest
 from clussvc import masking
 from clussvc.fencing.agent_run import run_agent
 from clussvc.model.security.redaction import Redactor
-from clussvc.service.patching import jobs
+from clussvc.patching.node import jobs
 
 SECRET = "QWERTZUIOP"
 LONG = "".join(random.Random(1).choices(string.ascii_uppercase, k=300))

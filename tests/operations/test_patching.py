@@ -12,7 +12,7 @@ from clussvc.admin.server import AdminServer
 from clussvc.api.support.arguments import assigned
 from clussvc.global_update.updates import SetSyncSet
 from clussvc.operations.cluster import Failed
-from clussvc.service.patching.scheduler import PatchScheduler
+from clussvc.patching.node.scheduler import PatchScheduler
 from tests.cli.declared_results import validate
 from tests.operations.fake_machines import FakeMachines
 from tests.operations.harness import World, prepared_access, run_command
@@ -425,7 +425,7 @@ def test_no_node_is_begun_after_the_window(world, monkeypatch):
 
     def close_window(node, action):
         if action == "update":
-            monkeypatch.setattr("clussvc.admin.handlers.patch.wall_ms", lambda: window["end_ms"])
+            monkeypatch.setattr("clussvc.patching.handler.wall_ms", lambda: window["end_ms"])
 
     world.machines.on_start = close_window
     assert world.finish(1)["error"]["code"] == "window-ended"

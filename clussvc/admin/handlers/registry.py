@@ -8,7 +8,6 @@ from typing import Final
 from clussvc.admin.handlers.base import Handler
 from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.handlers.configuration import ConfigurationHandler
-from clussvc.admin.handlers.deployment import DeploymentHandler
 from clussvc.admin.handlers.event_stream import EventStreamHandler
 from clussvc.admin.handlers.fence import FenceHandler
 from clussvc.admin.handlers.group import GroupHandler
@@ -20,12 +19,13 @@ from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
 from clussvc.admin.handlers.operation import OperationHandler, start_method
 from clussvc.admin.handlers.package import PackageHandler
-from clussvc.admin.handlers.patch import PatchHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.roles import Caller
 from clussvc.api.requests import DECLARED, StartType
+from clussvc.deployment.handler.api_object import DeploymentHandler
 from clussvc.packages import discovery
+from clussvc.patching.handler import PatchHandler
 from clussvc.ports import ClusterAccess
 from clussvc.resources.types.manifests import Manifest
 

@@ -29,6 +29,7 @@ def type_hints(declaration: Declaration) -> dict[str, Any]:
 @functools.cache
 def _result_types() -> dict[str, Any]:
     names: dict[str, Any] = {}
-    for module in pkgutil.iter_modules(results.__path__, f"{results.__name__}."):
-        names |= vars(importlib.import_module(module.name))
+    modules = [module.name for module in pkgutil.iter_modules(results.__path__, f"{results.__name__}.")]
+    for module in (*modules, "clussvc.deployment.results", "clussvc.patching.results"):
+        names |= vars(importlib.import_module(module))
     return names

@@ -9,7 +9,6 @@ from functools import partial
 from clussvc.diagnostics.observed import has_ignored_failure, is_current, silent_since_ms, unreachable_nodes
 from clussvc.diagnostics.rules.constraint_problems import waiting_problem
 from clussvc.diagnostics.rules.link_problems import link_obstacle, running_outside
-from clussvc.diagnostics.rules.patching import patch_advice
 from clussvc.diagnostics.rules.replication import stale_replicas
 from clussvc.diagnostics.rules.subjects import of_group, of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot, about_resource, listed_name
@@ -39,6 +38,7 @@ from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.suggestions import advice, command
 from clussvc.model.user_input.programs import LIVENESS_CHECK, RELOAD_SIGNAL, RELOADED_ON_REQUEST
 from clussvc.nlb.balancers import host_warnings_of
+from clussvc.patching.report import patch_advice
 from clussvc.resource_manager import check_policy
 from clussvc.resource_manager.alternatives import is_idle, is_subnet_missing, permits_group, without_spares
 from clussvc.resource_manager.checkpoints import unsaved_warnings

@@ -9,7 +9,6 @@ from clussvc.compat.reasons import health_fault
 from clussvc.diagnostics.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
 from clussvc.diagnostics.rules.disk_problems import waits_for_disks
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_obstacle, running_outside
-from clussvc.diagnostics.rules.patching import patch_advice, paused_advice
 from clussvc.diagnostics.rules.subjects import of_cluster, of_node
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice, tie_cause
 from clussvc.diagnostics.snapshot import Snapshot
@@ -24,6 +23,7 @@ from clussvc.model.states import InterfaceState, NodePhase
 from clussvc.model.suggestions import advice
 from clussvc.model.user_input.phrases import joined
 from clussvc.model.voting.witness_url import CREDENTIAL_REJECTED, is_store_url
+from clussvc.patching.report import patch_advice, paused_advice
 
 
 def quorum_problems(snapshot: Snapshot) -> Iterator[Problem]:

@@ -8,9 +8,9 @@ from clussvc.diagnostics.rules.subjects import of_cluster
 from clussvc.diagnostics.snapshot import Snapshot
 from clussvc.model.config import Config
 from clussvc.model.operations import Operation
-from clussvc.model.patching.runs import KINDS as PATCH_KINDS
 from clussvc.model.problems import Problem
 from clussvc.model.suggestions import advice
+from clussvc.patching.values.runs import KINDS as PATCH_KINDS
 
 
 def operation_problems(snapshot: Snapshot) -> Iterator[Problem]:

@@ -14,7 +14,6 @@ from typing import Final
 from clussvc.compat.stored_reasons import NOT_CAUGHT_UP
 from clussvc.diagnostics.observed import is_current
 from clussvc.diagnostics.rules.link_problems import running_outside
-from clussvc.diagnostics.rules.patching import patch_advice
 from clussvc.diagnostics.rules.subjects import of_resource
 from clussvc.diagnostics.snapshot import RESTART_PENDING, Snapshot
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
@@ -32,6 +31,7 @@ from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.model.suggestions import advice
+from clussvc.patching.report import patch_advice
 from clussvc.replication.rules.exclusions import exclusions, has_modes, missing_strict_replicas, node_options
 from clussvc.replication.rules.sync_set import is_spare
 from clussvc.resource_manager.hooks.problems import REPLICATE

@@ -15,12 +15,12 @@ from clussvc.diagnostics.rules import (
     load_balancing,
     node_problems,
     operation_problems,
-    patching,
     replication,
     type_problems,
 )
 from clussvc.diagnostics.snapshot import Rule, Snapshot
 from clussvc.model.problems import Problem
+from clussvc.patching import report as patching
 
 RULES: Final[tuple[Rule, ...]] = (
     node_problems.quorum_problems,

@@ -14,7 +14,6 @@ from clussvc.diagnostics.assessment import Assessment
 from clussvc.diagnostics.rules.group_problems import is_serving
 from clussvc.diagnostics.rules.link_problems import is_excluded, link_rows
 from clussvc.diagnostics.rules.operation_problems import problems_of_other_groups
-from clussvc.diagnostics.rules.patching import next_window, open_window
 from clussvc.diagnostics.snapshot import RESTART_PENDING
 from clussvc.diagnostics.status.constraint_report import capacity_rows, constraint_report
 from clussvc.diagnostics.status.node_cells import node_cells
@@ -32,6 +31,7 @@ from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sites import displayed_site
 from clussvc.model.states import GroupState
 from clussvc.operations.rows import operation_row
+from clussvc.patching.report import next_window, open_window
 from clussvc.resource_manager.alternatives import is_idle
 from clussvc.resource_manager.known_types import find_type
 from clussvc.resources.types.manifests import BUILT_IN

@@ -45,11 +45,11 @@ from clussvc.model.config import Config, Group, JoinToken, Network, Node, Resour
 from clussvc.model.ids import ClusterId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import Listed, Message
-from clussvc.model.patching.settings import PATCH_LEVEL, SCHEDULE_SETTINGS
 from clussvc.model.properties import BadValue, common_changes, private_changes, profile_at_level
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report, bad_argument, bad_property, limit_reached, object_exists, stale
 from clussvc.model.settings import JOIN_TOKENS_MAX, RELEASED_PROFILES, covering_lease_ms
+from clussvc.patching.values.settings import PATCH_LEVEL, SCHEDULE_SETTINGS
 
 ADDRESSES_MAX = 16
 """The maximum number of addresses of a node, which has one on each network."""

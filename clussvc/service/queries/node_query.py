@@ -9,7 +9,7 @@
   release    the release that ``runs``, and the one that is ``installed``
   keys       see :mod:`clussvc.service.pki.key_rotation`
   restart    see :mod:`clussvc.service.hot_restart`
-  patch      see :mod:`clussvc.service.patching.jobs`
+  patch      see :mod:`clussvc.patching.node.jobs`
   samples    see :mod:`clussvc.service.workers.sampler`
   figures    see :mod:`clussvc.service.queries.figures`
   metrics    the ``samples`` that resources have published

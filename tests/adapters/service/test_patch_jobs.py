@@ -5,10 +5,10 @@ import time
 import pytest
 
 from clussvc import api
-from clussvc.model.patching.runs import PATCH_TOPIC
 from clussvc.operations.cluster import Failed
-from clussvc.service.patching import job_main, packages
-from clussvc.service.patching.jobs import answer_patch
+from clussvc.patching.node import job_main, packages
+from clussvc.patching.node.jobs import answer_patch
+from clussvc.patching.values.runs import PATCH_TOPIC
 from cluster_cli.lab.lab import eventually
 from tests.operations.harness import World
 

@@ -91,10 +91,9 @@ def plugin_facts(is_public=lambda owner, member: True):
                 subjects |= _export_facts(f"{module_info.name}.{name}", exported, is_public)
     for declared in api.declarations():
         subjects[f"api {declared.name}"] = signature_facts(declared.function)
-    for name in api.requests.MODULES.values():
-        if name.startswith("."):
-            members = vars(getattr(api, name[1:]))
-            subjects[f"api{name}"] = {key for key, value in members.items() if isinstance(value, Declaration)}
+    for word in api.requests.WORDS.values():
+        members = vars(getattr(api, word))
+        subjects[f"api.{word}"] = {key for key, value in members.items() if isinstance(value, Declaration)}
     return subjects
 
 

@@ -1,0 +1,109 @@
+"""The API object Deployment. Its helpers are imported on first use, so that an idle node does not load them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from clussvc import api
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, answers, makes, raise_if_refused
+from clussvc.deployment.arguments import GroupPlan, Source
+from clussvc.global_update.instances import check_no_instance
+from clussvc.global_update.updates import Batch, Update
+from clussvc.model.operations import OPERATIONS_LEVEL
+
+if TYPE_CHECKING:
+    from clussvc.deployment.handler.phases import Phases
+    from clussvc.deployment.results import CheckResults, Comparison, Preflight, RevisionRow, ServerRestart
+
+
+class DeploymentHandler(Handler):
+    """Deployments and their history."""
+
+    @answers(api.deployment.history)
+    def history(self, name: str) -> list[RevisionRow]:
+        from clussvc.deployment.handler.revisions import history_rows
+
+        self.require_level(OPERATIONS_LEVEL)
+        group = self.group(name)
+        return history_rows(self.config, self.config.groups[group.instance_of or group.id])
+
+    @answers(api.deployment.compare)
+    def compare(self, source: Source) -> Comparison:
+        if source.document is None:
+            named = self.resource(source.resource) if source.resource else self.group(source.group)
+            raise_if_refused(check_no_instance(self.config, named))
+        return self._phases(source).compare()
+
+    @answers(api.deployment.preflight)
+    def preflight(self, source: Source, groups: list[GroupPlan], node: str | None = None) -> Preflight:
+        return self._phases(source, groups).preflight(self.node(node).id if node else None)
+
+    @answers(api.deployment.check)
+    def check(self, names: list[str], ticket: str) -> CheckResults:
+        from clussvc.deployment.handler import instances
+
+        self.require_level(OPERATIONS_LEVEL)
+        if not 1 <= len(ticket) <= 64 or not ticket.isascii():
+            raise BadArgument("A ticket must have 1 to 64 ASCII characters.")
+        return instances.check_now(self.access, [self.group(name) for name in names], ticket)
+
+    @makes(api.deployment.stage)
+    def stage(self, source: Source, groups: list[GroupPlan]) -> DeferredUpdate:
+        self._require_operation()
+        return DeferredUpdate(self._phases(source, groups).stage)
+
+    @makes(api.deployment.complete)
+    def complete(self, source: Source, groups: list[GroupPlan]) -> DeferredUpdate:
+        self._require_operation()
+        return DeferredUpdate(self._phases(source, groups).complete)
+
+    @answers(api.deployment.server_restarts)
+    def server_restarts(self, name: str) -> list[ServerRestart]:
+        from clussvc.deployment.handler.server_restarts import server_restarts
+
+        self.require_level(OPERATIONS_LEVEL)
+        return server_restarts(self.access, self.group(name))
+
+    @makes(api.deployment.replace)
+    def replace(self, name: str, start: list[str], stop: list[str]) -> Update:
+        from clussvc.deployment.handler import instances
+
+        self._require_operation()
+        return _batch(instances.replacement(self.config, self.group(name), start, stop))
+
+    @makes(api.deployment.take_out)
+    def take_out(self, name: str, drain: bool = True) -> Update:
+        from clussvc.deployment.handler import instances
+
+        self._require_operation()
+        return _batch(instances.take_out(self.config, self.group(name), self.caller.operation, drain=drain))
+
+    @makes(api.deployment.put_back)
+    def put_back(self, name: str) -> Update:
+        from clussvc.deployment.handler import instances
+
+        self._require_operation()
+        return _batch(instances.put_back(self.config, self.group(name), self.caller.operation))
+
+    @makes(api.deployment.release)
+    def release(self, broken: list[str]) -> Update:
+        from clussvc.deployment.handler import instances
+
+        self._require_operation()
+        return _batch(instances.release(self.config, self.caller.operation, broken))
+
+    def _phases(self, source: Source, groups: Sequence[GroupPlan] = ()) -> Phases:
+        from clussvc.deployment.handler.phases import Phases
+
+        self.require_level(OPERATIONS_LEVEL)
+        return Phases(self, source, groups)
+
+    def _require_operation(self) -> None:
+        if not self.caller.operation:
+            raise BadArgument("Only an operation makes this change. Start one with 'cluster deploy'.")
+        self.types_checked = True  # Values that come from a user are checked while the batch is prepared.
+
+
+def _batch(updates: Sequence[Update]) -> Update:
+    return Batch(updates=tuple(updates), whole=True)

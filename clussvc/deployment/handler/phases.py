@@ -1,0 +1,177 @@
+"""The dry run of a deployment, and its two changes of the configuration: before and after the rollout."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, cast
+
+from clussvc.admin.checks.property_mistakes import mistake_notes
+from clussvc.admin.checks.type_values import verdict_notes
+from clussvc.admin.document import BadDocument
+from clussvc.admin.document.notes import document_notes
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_refused
+from clussvc.admin.many import DryRun, WhatIfRun
+from clussvc.admin.redaction import redactor_of_call, texts_in
+from clussvc.api.requests import Change, encoded, plain
+from clussvc.deployment.arguments import GroupPlan, Source
+from clussvc.deployment.handler import comparison, omissions, revisions
+from clussvc.deployment.handler.preflight import preflight
+from clussvc.deployment.handler.target import NoSuchRevision, Target, early_changes, late_changes, target_of
+from clussvc.global_update.audit_trail import value_changes
+from clussvc.global_update.updates import Batch, RecordRevision, Update
+from clussvc.model.config import Config, Group
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Report
+from clussvc.model.resources.deployments import RUNNING, Revision
+from clussvc.model.states import ResourceState
+from clussvc.ports import ClusterAccess
+
+if TYPE_CHECKING:
+    from clussvc.deployment.results import Comparison, Preflight
+
+NOTES_MAX: Final = 20
+
+
+class _Rehearsal(WhatIfRun):
+    """A dry run of the late changes. Nothing runs in it, so a dependency on what has yet to start can be added."""
+
+    def __init__(self, access: ClusterAccess, *, restoring: bool) -> None:
+        super().__init__(access, restoring=restoring)
+        resources = self._config.resources
+        offline = {key: replace(resource, state=ResourceState.OFFLINE) for key, resource in resources.items()}
+        self._config = replace(self._config, resources=offline)
+
+    def outcome(self, before: Config) -> Config:
+        """Return the resulting configuration, with the states that the resources had before."""
+        resources = dict(self._config.resources)
+        for key in resources.keys() & before.resources.keys():
+            resources[key] = replace(resources[key], state=before.resources[key].state)
+        return replace(self._config, resources=resources)
+
+
+class Phases:
+    """One request about a deployment. All methods raise Refused."""
+
+    def __init__(self, handler: Handler, source: Source, plans: Sequence[GroupPlan]) -> None:
+        self._handler, self._source, self._plans = handler, source, plans
+        self._before = handler.access.config()
+
+    def compare(self) -> Comparison:
+        """Validate all changes, and plan the deployment."""
+        with _as_refusal():
+            target = self._target()
+            after = self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
+            comparison.require_room(self._before, after)
+            plans = comparison.plans_of(self._before, after, target)
+            notes = [*comparison.notes_of(self._before, after, target, lists_resources=not self._source.resource)]
+            notes += mistake_notes(self._before, after)
+            notes += verdict_notes(self._handler.access, self._before, after)
+            if self._source.document is not None:
+                omissions.require_secrets(self._before, after, target.groups, plans)
+                notes += omissions.notes_of(self._before, target.groups)
+                notes += document_notes(self._before, target.groups)
+        values = [encoded(change) for change in value_changes(self._before, after, to_show=True)]
+        return {"groups": [*map(encoded, plans)], "values": values, "notes": notes[:NOTES_MAX]}
+
+    def preflight(self, node: NodeId | None) -> Preflight:
+        """Check the proposed values on the nodes. For a revert, those have been stored already."""
+        after = self._before
+        if not self._source.revert:
+            with _as_refusal():
+                target = self._target()
+                after = self._rehearse(target, self._stage(WhatIfRun, target, "supposed"))
+        result = preflight(self._handler.access, after, self._plans, node)
+        redactor = redactor_of_call(self._handler.access.redactor(), plain(self._source), texts_in(result))
+        return cast("Preflight", redactor.redact_nested(result))
+
+    def stage(self, identifier: str) -> Update:
+        """Return the batch with the early changes, the pins and the new revisions."""
+        with _as_refusal():
+            target = self._target()
+            staged = self._stage(DryRun, target, identifier)
+            after = staged.config() if self._source.revert else self._rehearse(target, staged)
+        for plan, group in self._groups(staged.config()):
+            _add(staged, comparison.pin_updates(self._before, staged.config(), group))
+            if not self._source.revert:
+                _add(staged, [self._new_revision(plan, after, group, target)])
+        return Batch(updates=tuple(staged.updates), whole=True)
+
+    def complete(self, identifier: str) -> Update:
+        """Return the batch with the late changes."""
+        dry_run = DryRun(self._handler.access, restoring=self._source.revert)
+        with _as_refusal():
+            target = self._target()
+            self._prepare(dry_run, late_changes(self._before, target), identifier)
+        for _, group in self._groups(dry_run.config()):
+            _add(dry_run, [comparison.unpin_idle(dry_run.config(), group)])
+            if not self._source.revert:
+                # Resources fill in some of their properties when they first start.
+                revision = self._filled(group.revisions[-1], dry_run.config(), group, target)
+                _add(dry_run, [RecordRevision(group=group.id, revision=revision)])
+        return Batch(updates=tuple(dry_run.updates), whole=True)
+
+    def _target(self) -> Target:
+        return target_of(self._before, self._source, self._plans)
+
+    def _stage(self, kind: Callable[..., DryRun], target: Target, identifier: str) -> DryRun:
+        dry_run = kind(self._handler.access, restoring=self._source.revert)
+        if not self._source.revert:
+            _add(dry_run, self._baselines())
+        self._prepare(dry_run, early_changes(self._before, target), identifier)
+        return dry_run
+
+    def _rehearse(self, target: Target, staged: DryRun) -> Config:
+        rehearsal = _Rehearsal(cast("ClusterAccess", staged), restoring=False)
+        self._prepare(rehearsal, late_changes(rehearsal.config(), target), "supposed late")
+        return rehearsal.outcome(self._before)
+
+    def _prepare(self, dry_run: DryRun, changes: list[Change], identifier: str) -> None:
+        if changes:
+            self._handler.prepare_batch(dry_run, changes, identifier)
+
+    def _groups(self, config: Config) -> list[tuple[GroupPlan, Group]]:
+        return [(plan, group) for plan in self._plans if (group := config.group_named(plan.name)) is not None]
+
+    def _baselines(self) -> Iterator[Update]:
+        """Record what ordinary changes have made of the groups, while the resources still have those files."""
+        for _, group in self._groups(self._before):
+            if baseline := revisions.unrecorded(self._before, group):
+                yield RecordRevision(group=group.id, revision=baseline)
+
+    def _new_revision(self, plan: GroupPlan, after: Config, group: Group, target: Target) -> Update:
+        latest = group.revisions[-1].number if group.revisions else 0
+        revision = Revision(
+            number=max(plan.revision, latest + 1),
+            outcome=RUNNING,
+            content=b"",
+            operation=self._handler.caller.operation,
+            author=next(one.author for one in self._before.operations if one.number == self._handler.caller.operation),
+            restores=plan.restores,
+        )
+        return RecordRevision(group=group.id, revision=self._filled(revision, after, after.groups[group.id], target))
+
+    def _filled(self, revision: Revision, after: Config, group: Group, target: Target) -> Revision:
+        from_file = omissions.given_names(target.groups) if self._source.document is not None else {}
+        return revisions.with_intent(revisions.with_content(revision, after, group), after, from_file)
+
+
+def _add(dry_run: DryRun, updates: Iterable[Update]) -> None:
+    for update in [*updates]:
+        raise_if_refused(dry_run.execute(update))
+
+
+@contextlib.contextmanager
+def _as_refusal() -> Iterator[None]:
+    try:
+        yield
+    except BadDocument as problem:
+        raise BadArgument("This cannot be deployed: {problem}.", problem=problem) from problem
+    except ClusterError as error:
+        if error.code != "too-large":
+            raise
+        raise BadArgument("This cannot be deployed: {problem}.", problem=comparison.TOO_LARGE) from error
+    except NoSuchRevision as problem:
+        raise Refused(Report(code="revision-not-found", status=1168, message=str(problem))) from problem

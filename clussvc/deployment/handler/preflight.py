@@ -1,0 +1,86 @@
+"""Preflight check: asks the possible owners whether they could start the resources with the proposed values."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from clussvc import codec
+from clussvc.admin.checks.restarts import without_own_claims
+from clussvc.constraints.dependencies import instances_or_self
+from clussvc.deployment.arguments import GroupPlan
+from clussvc.global_update.instances import possible_nodes
+from clussvc.groups.providers import readiness_values
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.resources.failures import naming_node
+from clussvc.nlb.balancers import has_balancer
+from clussvc.ports import ClusterAccess
+from clussvc.resource_manager.alternatives import idle_if_owned
+from clussvc.resource_manager.dependency import dependents_closure, graph_of
+
+if TYPE_CHECKING:
+    from clussvc.deployment.results import Preflight
+
+
+def preflight(access: ClusterAccess, after: Config, plans: Sequence[GroupPlan], only: NodeId | None) -> Preflight:
+    """Check the resources that the plans start or restart. ``after`` is the proposed configuration."""
+    asked: dict[NodeId, list[Resource]] = {}
+    for plan in plans:
+        group = after.group_named(plan.name)
+        resources = _starting(after, plan)
+        for node in possible_nodes(after, group.id) if group and resources else ():
+            if only in (None, node):
+                asked.setdefault(node, []).extend(resources)
+    questions = {
+        after.node_name(node): [[one.type, codec.to_plain(readiness_values(after, one, node))] for one in resources]
+        for node, resources in asked.items()
+    }
+    answers = access.inquire({"topic": "preflight", "resources": questions}, [*questions]) if asked else {}
+    result: Preflight = {"checked": [], "problems": [], "unchecked": []}
+    nodes_by_problem: dict[tuple[str, str], list[str]] = {}
+    for node, resources in asked.items():
+        name = after.node_name(node)
+        answer = answers.get(name, {"silent": "it is unknown"})
+        if "silent" in answer:
+            result["unchecked"].append(f"{name} was not checked: {answer['silent']}.")
+            continue
+        result["checked"].append(name)
+        problems = {one.id: reasons for one, reasons in zip(resources, answer["problems"], strict=True)}
+        unused = idle_if_owned(after, node, problems)
+        for resource, paths in zip(resources, answer["unexamined"], strict=True):
+            reasons = problems[resource.id]
+            if _runs_on(access.config(), resource, node):
+                reasons = without_own_claims(reasons)
+            if reasons and resource.id not in unused:
+                nodes_by_problem.setdefault((resource.name, "; ".join(reasons[:3])), []).append(name)
+            if paths:
+                text = f"{', '.join(paths)} was not checked on {name}, because it comes with the group."
+                result["unchecked"].append(text)
+    for (resource_name, reason), names in nodes_by_problem.items():
+        cause = naming_node(reason, "these nodes" if names[1:] else names[0]).rstrip(".")
+        result["problems"].append(f"{resource_name} cannot run on {', '.join(names)}: {cause}.")
+    return result
+
+
+def _starting(config: Config, plan: GroupPlan) -> list[Resource]:
+    """Return the resources that start or restart. A running load balancer keeps its values."""
+    group = config.group_named(plan.name)
+    members = list(config.resources_of(group.id)) if group else []
+    changed = [resource.id for resource in members if resource.name in plan.changed]
+    restarting = dependents_closure(graph_of(members), changed)
+    return [
+        resource
+        for resource in members
+        if resource.name in plan.start
+        or (resource.id in restarting and resource.persistent_state and not has_balancer([resource]))
+    ]
+
+
+def _runs_on(config: Config, resource: Resource, node: NodeId) -> bool:
+    """Return whether the resource's group runs on the node now."""
+    group = config.groups.get(resource.group)
+    for instance in instances_or_self(config, group) if group else ():
+        if instance.owned == node and any(member.persistent_state for member in config.resources_of(instance.id)):
+            return True
+    return False

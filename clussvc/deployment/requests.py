@@ -1,0 +1,98 @@
+"""The API object Deployment. Changes of groups that are rolled out, and reverted if they fail."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from clussvc.api.requests import ApiObject
+from clussvc.api.support.arguments import Assigned
+from clussvc.api.support.roles import Role
+from clussvc.deployment.arguments import GroupPlan, Source
+
+if TYPE_CHECKING:
+    from clussvc.api.results.operations import OperationRow
+    from clussvc.deployment.results import CheckResults, Comparison, Preflight, RevisionRow, ServerRestart
+
+OBJECT: Final = ApiObject("Deployment")
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("document",))
+def apply(
+    document: dict[str, Any], min_healthy_s: float | None = None, ready_timeout_s: float | None = None
+) -> OperationRow:
+    """Make the groups of a document match it, one instance at a time. Each must be ready within ``ready_timeout_s``,
+    and stay healthy for ``min_healthy_s``, by default the group's MinHealthyTime. Otherwise everything is reverted.
+    """
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations", secret=("common", "private"))
+def set_properties(
+    name: str,
+    common: list[Assigned] | None = None,
+    private: list[Assigned] | None = None,
+    min_healthy_s: float | None = None,
+    ready_timeout_s: float | None = None,
+) -> OperationRow:
+    """Like :meth:`apply`, for properties of one resource."""
+
+
+@OBJECT.operation(Role.ADMINISTRATOR, ".operations")
+def roll_back(
+    name: str, revision: int | None = None, min_healthy_s: float | None = None, ready_timeout_s: float | None = None
+) -> OperationRow:
+    """Like :meth:`apply`, for an earlier revision of a group. By default that is the previous one."""
+
+
+@OBJECT.query()
+def history(name: str) -> list[RevisionRow]:
+    """Return the revisions of a group, oldest first, each with what it changed. Secrets are masked."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def compare(source: Source) -> Comparison:
+    """Return what a deployment would change, and its plan for each group."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR, nature="action")
+def preflight(source: Source, groups: list[GroupPlan], node: str | None = None) -> Preflight:
+    """Check on one possible owner or on all whether the resources could start with the new values."""
+
+
+@OBJECT.query(Role.OPERATOR, nature="action")
+def check(names: list[str], ticket: str) -> CheckResults:
+    """Run the checks of these groups or instances now. Repeat it with the same ``ticket`` while they are pending."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def stage(source: Source, groups: list[GroupPlan]) -> None:
+    """Only for operations: store the new values, and pin those with which the instances run."""
+
+
+@OBJECT.query(Role.ADMINISTRATOR)
+def server_restarts(name: str) -> list[ServerRestart]:
+    """Return the replicas of an instance that cannot reload the stored values in place of the pinned ones."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def replace(name: str, start: list[str], stop: list[str]) -> None:
+    """Only for operations: give an instance the stored values, and start and stop these resources in it."""
+
+
+@OBJECT.change(Role.ADMINISTRATOR)
+def complete(source: Source, groups: list[GroupPlan]) -> None:
+    """Only for operations: make the changes that had to wait until all instances were replaced."""
+
+
+@OBJECT.change(Role.OPERATOR)
+def take_out(name: str, drain: bool = True) -> None:
+    """Only for operations: keep a group or an instance from failing over, and drain its load-balancing hosts."""
+
+
+@OBJECT.change(Role.OPERATOR)
+def put_back(name: str) -> None:
+    """Only for operations: start the hosts that were drained for an instance."""
+
+
+@OBJECT.change(Role.OPERATOR)
+def release(broken: list[str]) -> None:
+    """Only for operations: revert each :meth:`take_out`. The hosts of the ``broken`` instances stay drained."""

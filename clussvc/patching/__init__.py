@@ -1,0 +1,1 @@
+"""``cluster patch``: updating and rebooting the nodes, one at a time."""

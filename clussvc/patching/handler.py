@@ -1,0 +1,254 @@
+"""The API object Patch. The commands of a run never pass through a request: each node reads them from the log."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final, cast
+
+from clussvc import api
+from clussvc.admin.checks.targets import check_others, nodes_to_avoid
+from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
+from clussvc.admin.impact import consequences
+from clussvc.api.requests import encoded
+from clussvc.constraints.dependencies import is_wanted
+from clussvc.diagnostics.validate.host.needs import node_needs
+from clussvc.global_update.updates import StopNode, Update
+from clussvc.groups.planning.drain import Avoided
+from clussvc.linux.syscalls import wall_ms
+from clussvc.model.config import Config, Group, Node
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Report
+from clussvc.model.states import ResourceState
+from clussvc.patching.report import next_window, patch_report, window_obstacle, window_row
+from clussvc.patching.rules import failures, moves
+from clussvc.patching.rules.checks import Obstacle, recovery_problem, service_obstacles
+from clussvc.patching.values.runs import ACTIONS, PATCH_TOPIC, due_window, failed_before, patch_runs
+from clussvc.patching.values.settings import PatchSettings, patch_settings, shown_settings
+from clussvc.resource_manager.alternatives import without_spares
+from clussvc.resource_manager.hooks.calls import CallHook
+
+if TYPE_CHECKING:
+    from clussvc.patching.results import (
+        PatchFailure,
+        PatchHost,
+        PatchJob,
+        PatchLimits,
+        PatchMove,
+        PatchNodeState,
+        PatchObstacle,
+        PatchOutlook,
+        PatchReport,
+        PatchStatus,
+        PlannedNode,
+    )
+
+_HOST_FACTS: Final = ("silent", "unmanaged", "manager", "starts_at_boot", "pending", "reboot_reason", "enabled_units")
+
+
+class PatchHandler(Handler):
+    """Patching of the nodes."""
+
+    @answers(api.patch.status)
+    def status(self) -> PatchStatus:
+        config, now_ms, runs = self.config, wall_ms(), patch_runs(self.config)
+        return {
+            "settings": self.access.redactor().redact_nested(shown_settings(config)),
+            "next_window": next_window(config, now_ms),
+            "due_window": window_row(config, due_window(config, now_ms)),
+            "obstacle": window_obstacle(config, now_ms),
+            "last_run": patch_report(runs[-1]) if runs else None,
+        }
+
+    @answers(api.patch.report)
+    def report(self, number: int | None = None) -> PatchReport:
+        runs = [run for run in patch_runs(self.config) if number in (None, run.number)]
+        if runs:
+            return patch_report(runs[-1])
+        if number is None:
+            raise Refused(Report.of("operation-not-found", 1168, "The nodes have not been patched yet."))
+        template = "Operation {number} is not a patch run that is still kept. See 'cluster operation list'."
+        raise Refused(Report.of("operation-not-found", 1168, template, number=number))
+
+    @answers(api.patch.outlook)
+    def outlook(self, settings: dict[str, str], nodes: list[str] | None = None, details: bool = False) -> PatchOutlook:
+        config = self.config
+        try:
+            chosen = patch_settings(config, settings)
+        except ValueError as error:
+            raise BadArgument("{problem}.", problem=str(error)) from None
+        named = config.nodes if nodes is None else {node.id: node for node in map(self.node, nodes)}
+        if not named:
+            raise BadArgument("The list of nodes is empty. Name at least one, or leave the list out.")
+        order = moves.patch_order(config, named.values(), self.access.view().coordinator)
+        question: dict[str, object] = {
+            "topic": PATCH_TOPIC,
+            "pending": details and not chosen.command,
+            "details": details,
+        }
+        question["units"] = _server_units(self.access.call_hook, config, order) if details else []
+        hosts = self.access.inquire(question, [node.name for node in order])
+        rows = [self._planned(node, hosts[node.name], reboots=chosen.reboot != "never") for node in order]
+        groups = _add_moves(config, order, rows) if details else {}
+        wanted = (group for node in config.nodes.values() for group in moves.wanted_groups(config, node))
+        return {
+            "limits": _limits(chosen),
+            "not_online": [group.name for group in wanted if not _is_online(config, group)],
+            "failed_before": failed_before(config),
+            "nodes": rows,
+            "groups": groups,
+        }
+
+    def _planned(self, node: Node, host: Mapping[str, object], *, reboots: bool) -> PlannedNode:
+        facts = {name: host[name] for name in _HOST_FACTS if name in host}
+        return {
+            "node": node.name,
+            "state": node.state.value,
+            "left_over": moves.is_left_over(node),
+            "host": cast("PatchHost", facts),
+            "obstacles": [*map(encoded, self._obstacles(node, reboots=reboots))],
+            "moves": [],
+            "stops": [group.name for group in moves.wanted_groups(self.config, node) if group.instance_of is not None],
+        }
+
+    @answers(api.patch.obstacles)
+    def obstacles(self, name: str, reboots: bool = True) -> list[PatchObstacle]:
+        return [*map(encoded, self._obstacles(self.node(name), reboots=reboots))]
+
+    def _obstacles(self, node: Node, *, reboots: bool) -> Iterator[Obstacle]:
+        if not node.up or node.stopping:
+            yield Obstacle(code="node-down", text=f"{node.name} is not up.")
+            return
+        config, unready = self._checked(node)
+        own = [*service_obstacles(config, node, unready)]
+        yield from own
+        # The impact analysis adds quorum, and what follows from dependencies between groups.
+        first = moves.hand_over(config, node, unready, ()).updates
+        moved = {getattr(update, "group", None) for update in first}
+        second = (update for update in moves.stop_rest(config, node, unready, (), ()).updates)
+        updates = [*first, *(update for update in second if getattr(update, "group", None) not in moved - {None})]
+        _, impact = consequences(self.access, config, [*updates, *([StopNode(node=node.id)] if reboots else [])])
+        for warning in impact.warnings:
+            if warning.code in ("quorum-lost", "no-quorum") or (warning.risky and not own):
+                yield Obstacle(code=warning.code, text=warning.text)
+
+    def _checked(self, node: Node) -> tuple[Config, Avoided]:
+        """Ask the other nodes whether they are ready for the node's groups."""
+        config = check_others(self.access, self.config, node).config
+        return config, nodes_to_avoid(config, config.groups_owned_by(node.id))
+
+    @answers(api.patch.node_state)
+    def node_state(self, name: str, groups: list[str] | None = None) -> PatchNodeState:
+        config, node = self.config, self.node(name)
+        wanted = moves.wanted_groups(config, node)
+        awaited = [group for group in map(config.group_named, groups or ()) if group and is_wanted(config, group)]
+        withheld = (config.groups[key] for key in node.withheld if key in config.groups)
+        peer = self.access.view().peers.get(node.id)
+        fault = f"{node.name} is not healthy: {peer.problem}" if peer and peer.problem else ""
+        return {
+            "at_ms": wall_ms(),
+            "failed_ms": failures.latest_failure_ms(config),
+            "may_fail_back": [group.name for group in failures.may_fail_back(config, node)],
+            "paused": node.paused,
+            "paused_by_patch": node.paused_by_patch,
+            "left_over": moves.is_left_over(node),
+            "failover_groups": [group.name for group in wanted if group.instance_of is None],
+            "instances": [group.name for group in wanted if group.instance_of is not None],
+            "online": [group.name for group in wanted if _is_online(config, group)],
+            "withheld": [group.name for group in withheld if is_wanted(config, group)],
+            "owners": _owners(config),
+            "problem": recovery_problem(config, node, awaited) or fault,
+        }
+
+    @answers(api.patch.failures)
+    def failures(self, since_ms: int = 0) -> list[PatchFailure]:
+        return [*map(encoded, failures.failures_since(self.config, since_ms))]
+
+    @answers(api.patch.failbacks)
+    def failbacks(self, name: str, groups: list[str] | None = None, wait_s: int = 0) -> list[str]:
+        config = self.config
+        due = failures.failing_back(config, self.node(name), wall_ms(), wait_s * 1_000)
+        named = (group for group in map(config.group_named, groups or ()) if group and is_wanted(config, group))
+        moving = (group for group in named if group.move is not None or group.owned is None)
+        return [*dict.fromkeys(group.name for group in (*due, *moving))]
+
+    @makes(api.patch.hand_over)
+    def hand_over(self, name: str, later: list[str]) -> Update:
+        self._require_run()
+        config, unready = self._checked(self.node(name))
+        return moves.hand_over(config, self.node(name), unready, self._ids(later))
+
+    @makes(api.patch.stop_rest)
+    def stop_rest(self, name: str, later: list[str], groups: list[str]) -> Update:
+        self._require_run()
+        config, unready = self._checked(self.node(name))
+        stop = [self.group(group).id for group in groups]
+        return moves.stop_rest(config, self.node(name), unready, self._ids(later), stop)
+
+    @makes(api.patch.bring_back)
+    def bring_back(self, name: str, hosts: bool) -> Update:
+        self._require_run()
+        return moves.bring_back(self.config, self.node(name), hosts=hosts)
+
+    @answers(api.patch.job)
+    def job(self, name: str, action: str) -> PatchJob:
+        self._require_run()
+        assert action in ACTIONS
+        node = self.node(name).name
+        question = {"topic": PATCH_TOPIC, "operation": self.caller.operation, "action": action}
+        return cast("PatchJob", self.access.inquire(question, [node])[node])
+
+    def _require_run(self) -> None:
+        if not any(run.number == self.caller.operation for run in patch_runs(self.config)):
+            message = "Only a running patch operation may make this request. Start one with 'cluster patch'."
+            raise Refused(Report.of("access-denied", 5, message))
+
+    def _ids(self, names: Sequence[str]) -> list[NodeId]:
+        return [node.id for node in self.config.nodes.values() if node.name in names]
+
+
+def _add_moves(config: Config, order: Sequence[Node], rows: Sequence[PlannedNode]) -> dict[str, str]:
+    """Add the expected moves to the rows, and return where the moved groups end up."""
+    turns = [*moves.rehearse(config, order, wall_ms())]
+    final, _ = turns[-1]
+    for row, ((before, emptied), (resumed, _)) in zip(rows, pairwise(turns), strict=True):
+        row["moves"] = _moves_between(_owners(before), _owners(emptied))
+        row["moves"] += _moves_between(_owners(emptied), _owners(resumed))
+    moved = {move["group"] for row in rows for move in row["moves"]}
+    return {group: node for group, node in _owners(final).items() if group in moved}
+
+
+def _server_units(call_hook: CallHook, config: Config, nodes: Sequence[Node]) -> list[str]:
+    """Return the units that would start a clustered server outside the cluster. Validation checks the same ones."""
+    units: set[str] = set()
+    for node in nodes:
+        needs = node_needs(config, node, call_hook)
+        units.update(needs.units, *(server.units for server in needs.servers.values()))
+    return sorted(units)
+
+
+def _moves_between(before: Mapping[str, str], after: Mapping[str, str]) -> list[PatchMove]:
+    moved = (group for group in before if after.get(group, before[group]) != before[group])
+    return [{"group": group, "source": before[group], "target": after[group]} for group in moved]
+
+
+def _owners(config: Config) -> dict[str, str]:
+    failover = (group for group in config.groups.values() if group.instance_of is None and group.owned is not None)
+    return {group.name: config.node_name(group.owned) for group in failover if is_wanted(config, group)}
+
+
+def _is_online(config: Config, group: Group) -> bool:
+    members = without_spares(config, config.resources_of(group.id))
+    return all(resource.state is ResourceState.ONLINE for resource in members if resource.persistent_state)
+
+
+def _limits(settings: PatchSettings) -> PatchLimits:
+    return {
+        "has_command": bool(settings.command),
+        "has_before": bool(settings.before),
+        "has_after": bool(settings.after),
+        "reboot": settings.reboot,
+        "update_timeout_s": settings.update_timeout_s,
+        "reboot_timeout_s": settings.reboot_timeout_s,
+        "health_timeout_s": settings.health_timeout_s,
+    }

@@ -1,0 +1,178 @@
+"""The process that runs one job of a patch run. Its only argument is the path of the job's state file.
+
+It imports everything at once, because the update may replace the files of clussvc and of Python.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+import select
+import subprocess
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.linux.files import replace_file
+from clussvc.linux.process.procfs import boot_id
+from clussvc.linux.process.tree import started_at
+from clussvc.patching.node import host, packages
+from clussvc.service.priority import reset_priority
+
+LOG_BYTES_MAX: Final = 1 << 20
+"""A longer log replaces the file ``.log.1``, so a job keeps at most twice as much."""
+PACKAGES_REPORTED_MAX: Final = 300
+POLL_INTERVAL_S: Final = 0.5
+
+
+class JobFailed(Exception):
+    """The job cannot go on. The text is a clause for the user."""
+
+
+class Job:
+    """One job, which saves its state after every change."""
+
+    def __init__(self, path: Path, request: Mapping[str, Any]) -> None:
+        self._path, self._request = path, request
+        self._manager = packages.find_manager() if request["service_unit"] else None
+        self._state: dict[str, Any] = {}
+
+    def run(self) -> None:
+        """Do the work. The state file is on disk before anything happens, so no crash or reboot repeats the job."""
+        process = [os.getpid(), started_at(os.getpid())]
+        identity = {name: self._request[name] for name in ("service", "unit")}
+        self._save(state="running", began=False, process=process, boot=boot_id(), **identity)
+        actions = {"check": self._check, "update": self._update, "reboot": self._reboot, "restart": self._restart}
+        try:
+            actions.get(self._request["action"], self._run_command)()
+        except (JobFailed, OSError) as error:
+            self._save(state="failed", error=str(error), progress="")
+        else:
+            self._save(state="succeeded", progress="")
+
+    def _check(self) -> None:
+        manager = self._require_manager()
+        self._await_lock()
+        self._execute(manager.refresh, f"{manager.name} could not refresh its package lists, and")
+        pending = manager.pending()
+        if pending != []:
+            self._await_lock()
+            self._execute(manager.download, f"{manager.name} could not download the updates, and")
+        self._save(pending=1 if pending is None else len(pending), reboot_reason=self._reboot_reason())
+
+    def _update(self) -> None:
+        manager = self._manager if self._request["command"] else self._require_manager()
+        self._await_lock()
+        before = manager.installed() if manager else {}
+        units = host.running_units() if self._request["service_unit"] else set()
+        try:
+            if manager is None or self._request["command"]:
+                self._run_command()
+            else:
+                self._execute(manager.upgrade, manager.name)
+        finally:
+            changed = packages.changed_packages(before, manager.installed() if manager else {})
+            self._log("".join(f"{line}\n" for line in changed).encode(), suffix=".packages")
+            self._save(packages=changed[:PACKAGES_REPORTED_MAX], package_count=len(changed))
+        started = sorted(host.running_units() - units) if units else []
+        self._save(started_units=started[:10], reboot_reason=self._reboot_reason())
+
+    def _reboot(self) -> None:
+        self._require_machine()
+        self._await_lock()
+        self._execute(("systemctl", "reboot"), "'systemctl reboot'", may_be_killed=True)
+
+    def _restart(self) -> None:
+        self._require_machine()
+        self._execute(("systemctl", "restart", "--", self._request["service_unit"]), "'systemctl restart'")
+
+    def _run_command(self) -> None:
+        self._execute(("/bin/sh", "-c", self._request["command"]), "the command")
+
+    def _require_machine(self) -> None:
+        if not self._request["service_unit"]:
+            raise JobFailed("the cluster service does not run as a systemd service of its own machine")
+
+    def _require_manager(self) -> packages.PackageManager:
+        self._require_machine()
+        if self._manager is None:
+            raise JobFailed("it has neither apt nor dnf")
+        return self._manager
+
+    def _reboot_reason(self) -> str:
+        return packages.reboot_reason(self._manager, self._request["booted_s"]) if self._request["service_unit"] else ""
+
+    def _await_lock(self) -> None:
+        limit_s = self._request["lock_timeout_s"]
+        until_s = time.monotonic() + limit_s
+        while self._manager and (holder := self._manager.lock_holder()):
+            if time.monotonic() >= until_s:
+                raise JobFailed(f"{self._manager.name} is still locked by {holder} after {limit_s} s")
+            if not self._state.get("progress"):
+                self._save(progress=f"Waiting up to {limit_s} s for {holder}, which has locked {self._manager.name}.")
+            time.sleep(POLL_INTERVAL_S)
+
+    def _execute(self, argv: Sequence[str], title: str, *, may_be_killed: bool = False) -> None:
+        """Run a program without input or a terminal, so that a question fails instead of waiting."""
+        self._save(began=True, progress="")
+        environment = os.environ | host.ENVIRONMENT | self._request["environment"]
+        with subprocess.Popen(
+            argv,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env=environment,
+            cwd="/",
+            start_new_session=True,
+        ) as process:
+            self._copy_output(process)
+        if process.returncode > 0:
+            raise JobFailed(f"{title} exited with status {process.returncode}")
+        if process.returncode < 0 and not may_be_killed:
+            raise JobFailed(f"{title} was killed by signal {-process.returncode}")
+
+    def _copy_output(self, process: subprocess.Popen[bytes]) -> None:
+        """Copy until the program exits. A daemon that it has started may keep the pipe open for ever."""
+        assert process.stdout is not None
+        while True:
+            has_exited = process.poll() is not None
+            if select.select([process.stdout], [], [], 0 if has_exited else POLL_INTERVAL_S)[0]:
+                chunk = os.read(process.stdout.fileno(), LOG_BYTES_MAX)
+                self._log(chunk)
+                if not chunk:
+                    return
+            if has_exited:
+                return
+
+    def _log(self, chunk: bytes, suffix: str = ".log") -> None:
+        log = self._path.with_suffix(suffix)
+        with contextlib.suppress(OSError):  # A full disk must not block or kill the package manager.
+            if log.exists() and log.stat().st_size + len(chunk) > LOG_BYTES_MAX:
+                log.replace(f"{log}.1")
+            with log.open("ab") as file:
+                file.write(chunk)
+
+    def _save(self, **values: Any) -> None:
+        self._state |= values
+        replace_file(self._path, json.dumps(self._state).encode(), mode=0o600, durable=True)
+
+
+def main() -> None:
+    """Run the job, unless another process has."""
+    reset_priority()
+    os.umask(0o022)
+    path = Path(sys.argv[1])
+    with path.with_name("lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not path.exists():
+            request = json.loads(path.with_suffix(".request").read_text())
+            path.with_suffix(".request").unlink()
+            Job(path, request).run()
+
+
+if __name__ == "__main__":
+    main()

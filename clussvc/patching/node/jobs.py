@@ -1,0 +1,178 @@
+"""The node query ``patch``: facts about this machine, or with ``operation`` and ``action`` the state of a job.
+
+A job is started when it is first asked for. The query names no command: this node reads those from the replicated log.
+Each job has its own transient unit and keeps its state in the data directory, so it survives the service.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc import masking
+from clussvc.linux.files import replace_file
+from clussvc.linux.process.procfs import boot_id
+from clussvc.linux.process.tree import started_at
+from clussvc.model.operations import Operation
+from clussvc.model.states import NodePhase
+from clussvc.model.user_input.text import sanitize
+from clussvc.operations.arguments import unpack
+from clussvc.patching.node import host, packages
+from clussvc.patching.values.runs import ACTIONS, patch_runs
+from clussvc.patching.values.settings import patch_settings
+from clussvc.ports import ClusterAccess
+from clussvc.service.queries.node_query import machine_up_ms
+from clussvc.setup.survey import releases
+
+RUNS_KEPT: Final = 10
+OUTPUT_BYTES: Final = 8_192
+OUTPUT_LINES: Final = 20
+PENDING_TIMEOUT_S: Final = 8.0
+START_WAIT_S: Final = 3.0
+_STARTING: Final = threading.Lock()
+_UNMANAGED: Final = "its cluster service is not a systemd service with a machine of its own, as in a lab or a demo"
+
+Payload = Mapping[str, Any]
+
+
+def answer_patch(access: ClusterAccess, directory: Path, question: Payload) -> Payload:
+    """Answer the query. ``directory`` has the files of the jobs."""
+    if "action" not in question:
+        return _facts(question)
+    access.wait_for_index(question["index"], 2_000)
+    runs = [run for run in patch_runs(access.config()) if run.number == question["operation"] and not run.ended]
+    if not runs or question["action"] not in ACTIONS:
+        return {"silent": "it does not know this patch run yet"}
+    # The time makes the name unique even if a restored cluster uses the number again.
+    path = directory / f"{runs[0].started_ms}-{runs[0].number}" / f"{question['action']}.json"
+    with _STARTING:
+        obstacle = "" if path.exists() else _start(access, runs[0], path)
+    state = _state_of(path) if path.exists() else {"state": "waiting", "progress": obstacle}
+    has_rebooted = state.get("boot", boot_id()) != boot_id()
+    output = _last_output(path.with_suffix(".log"))
+    texts = {"output": output, "error": state.get("error", ""), "progress": state.get("progress", "")}
+    release = releases() if path.stem == "update" and state["state"] == "succeeded" and state["unit"] else None
+    return {
+        **state,
+        **{name: sanitize(access.redactor().redact(text)) for name, text in texts.items()},
+        "log": str(path.with_suffix(".log")),
+        "rebooted": has_rebooted,
+        "restarted": has_rebooted or state.get("service", _own_process()) != _own_process(),
+        "is_member": access.view().phase is NodePhase.MEMBER,
+        "is_outdated": release is not None and release["runs"] != release["installed"],
+    }
+
+
+def _facts(question: Payload) -> Payload:
+    unit = host.service_unit()
+    manager = packages.find_manager() if unit else None
+    return {
+        "unmanaged": "" if unit else _UNMANAGED,
+        "manager": manager.name if manager else "",
+        "starts_at_boot": bool(unit) and host.starts_at_boot(unit),
+        "pending": manager.pending(PENDING_TIMEOUT_S) if manager and question["pending"] else None,
+        "reboot_reason": packages.reboot_reason(manager, _booted_s()) if unit and question.get("details") else "",
+        "enabled_units": [*filter(host.starts_at_boot, question.get("units", ()))] if unit else [],
+    }
+
+
+def _booted_s() -> float:
+    return time.time() - machine_up_ms() / 1_000
+
+
+def _own_process() -> list[int | None]:
+    return [os.getpid(), started_at(os.getpid())]
+
+
+def _state_of(path: Path) -> dict[str, Any]:
+    state: dict[str, Any] = json.loads(path.read_text())
+    pid, started = state["process"]
+    if state["state"] != "running" or (state["boot"] == boot_id() and started_at(pid) == started):
+        return state
+    latest: dict[str, Any] = json.loads(path.read_text())  # It may have finished since the first reading.
+    if latest["state"] == "running":
+        latest["state"] = "interrupted"
+    return latest
+
+
+def _start(access: ClusterAccess, run: Operation, path: Path) -> str:
+    """Start the job. Return a sentence if it has to wait. A second process for the same job exits by itself."""
+    directory = path.parent.parent
+    for other in directory.glob("*/*.json"):
+        state = _state_of(other)
+        if state["state"] == "running":
+            where = state["unit"] or f"process {state['process'][0]}"
+            return f"Waiting for an earlier job that is still running ({where})."
+    directory.mkdir(mode=0o700, exist_ok=True)
+    _remove_old_runs(directory)
+    path.parent.mkdir(exist_ok=True)
+    request = _request(access, run, path)
+    replace_file(path.with_suffix(".request"), json.dumps(request).encode(), mode=0o600)
+    problem = _launch(path, request["unit"])
+    until_s = time.monotonic() + START_WAIT_S
+    while not problem and not path.exists() and time.monotonic() < until_s:
+        time.sleep(0.05)
+    return problem
+
+
+def _request(access: ClusterAccess, run: Operation, path: Path) -> dict[str, Any]:
+    config, action, service_unit = access.config(), path.stem, host.service_unit()
+    settings = patch_settings(config, unpack(run.packed_arguments).get("settings", {}))
+    reboot = path.with_name("reboot.json")
+    environment = {
+        "CLUSSVC_CLUSTER": config.name,
+        "CLUSSVC_NODE": config.node_name(access.node_id()),
+        "CLUSSVC_PATCH_OPERATION": str(run.number),
+        "CLUSSVC_PATCH_STEP": action,
+        "CLUSSVC_PATCH_REBOOTED": str(int(reboot.exists() and _state_of(reboot)["boot"] != boot_id())),
+        "CLUSSVC_PATCH_PACKAGES": str(path.with_name("update.packages")),
+    }
+    return {
+        "action": action,
+        "command": {"before": settings.before, "update": settings.command, "after": settings.after}.get(action, ""),
+        "environment": environment,
+        "lock_timeout_s": settings.lock_timeout_s,
+        "booted_s": _booted_s(),
+        "service": _own_process(),
+        "service_unit": service_unit,
+        "unit": f"clussvc-patch-{run.number}-{action}" if service_unit else "",
+    }
+
+
+def _launch(path: Path, unit: str) -> str:
+    argv = [sys.executable, "-m", "clussvc.patching.node.job_main", str(path)]
+    if not unit:
+        process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, start_new_session=True)
+        threading.Thread(target=process.wait, name="job", daemon=True).start()
+        return ""
+    # needrestart must not restart the unit, and what the job has started in the background outlives it.
+    properties = ("RefuseManualStop=yes", "KillMode=process", "OOMPolicy=continue", "TasksMax=infinity")
+    options = [f"--unit={unit}", "--description=Cluster patch job", *(f"--property={name}" for name in properties)]
+    options += [f"--setenv={name}={os.environ[name]}" for name in ("PYTHONPATH",) if name in os.environ]
+    started = host.query("systemd-run", "--quiet", "--collect", "--setenv=HOME=/root", *options, *argv, timeout_s=5)
+    reason = masking.head(started.stderr.strip(), 200)
+    return f"The job could not be started yet: {reason}" if started.returncode else ""
+
+
+def _remove_old_runs(directory: Path) -> None:
+    for old in sorted(directory.iterdir())[:-RUNS_KEPT]:
+        for file in old.iterdir():
+            file.unlink()
+        old.rmdir()
+
+
+def _last_output(log: Path) -> str:
+    try:
+        with log.open("rb") as file:
+            text = masking.read_tail(file, OUTPUT_BYTES)
+    except OSError:
+        return ""
+    lines = masking.redactor().redact(text).splitlines()
+    return "\n".join([line for line in lines if line.strip()][-OUTPUT_LINES:])

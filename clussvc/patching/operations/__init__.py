@@ -1,0 +1,20 @@
+"""Patching: updates and reboots the nodes one at a time (docs/decisions/operations.md).
+
+No step has an undo. After a failure or a cancellation, the clean-up returns the current node to service if it can.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc import api
+from clussvc.operations.kind import Kind, Step
+from clussvc.patching.operations import plan, steps
+from clussvc.patching.operations.ending import clean_up
+
+_STEPS: Final = [*map(Step, steps.OF_EACH_NODE), Step(steps.confirm_groups), Step(steps.miss_window)]
+KINDS: Final = (
+    Kind(api.patch.run, plan.plan_run, _STEPS, clean_up),
+    Kind(api.patch.run_with, plan.plan_run_with, _STEPS, clean_up),
+    Kind(api.patch.run_scheduled, plan.plan_scheduled, _STEPS, clean_up),
+)

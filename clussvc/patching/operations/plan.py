@@ -1,0 +1,115 @@
+"""The plan of a patch run: the order of the nodes, and the reasons to refuse it."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Final
+
+from clussvc import api
+from clussvc.model.operations import WHOLE_CLUSTER
+from clussvc.model.reports import needs_level
+from clussvc.operations.cluster import Cluster, Failed
+from clussvc.operations.kind import Plan, Planner
+from clussvc.patching.operations import steps
+from clussvc.patching.values.settings import PATCH_LEVEL
+
+if TYPE_CHECKING:
+    from clussvc.patching.results import PatchLimits, PatchOutlook, PlannedNode
+
+INVALID_STATE: Final = 5023
+
+
+def plan_run(cluster: Planner, nodes: list[str] | None = None) -> Plan:
+    """Plan a run with the stored settings."""
+    return plan_run_with(cluster, {}, nodes)
+
+
+def plan_run_with(
+    cluster: Planner, settings: dict[str, str], nodes: list[str] | None = None, force: bool = False
+) -> Plan:
+    """Plan a run. Without ``force``, a node that cannot be spared is a risk in a preview, and refuses a start."""
+    return _plan(cluster, settings, nodes, force=force, if_down="Start it, or name the other nodes with --nodes.")
+
+
+def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *, force: bool, if_down: str) -> Plan:
+    require_level(cluster)
+    cluster.lock(WHOLE_CLUSTER, cluster.call(api.cluster.version())["cluster"])
+    outlook = cluster.call(api.patch.outlook(settings, nodes, cluster.is_preview))
+    rows = outlook["nodes"]
+    for row in rows:
+        _require_able(row, outlook["limits"], if_down)
+    # Until a node that is left over from an earlier run is back, the others would only seem indispensable.
+    judged = [row for row in rows if row["left_over"]] or rows
+    risks = _risks(judged)
+    if risks and not force and not cluster.is_preview:
+        raise Failed(INVALID_STATE, f"{' '.join(risks)} Nothing was changed.", "cannot-spare-node")
+    order = [row["node"] for row in rows]
+    accepted = {steps.key_of(obstacle) for row in judged for obstacle in row["obstacles"]} if force else set()
+    trials = {"patched": {}, "excused": outlook["not_online"], "retry": outlook["failed_before"]}
+    return Plan(
+        description=f"patching of {', '.join(order) if len(order) <= 5 else f'{len(order)} nodes'}",
+        steps=[*((step, node) for node in order for step in steps.OF_EACH_NODE), (steps.confirm_groups, None)],
+        state={"order": order, "limits": outlook["limits"], "accepted": sorted(accepted), **trials},
+        risks=risks,
+        warnings=[*_warnings(outlook)],
+        details={"nodes": rows, "groups": outlook["groups"], "reboot": outlook["limits"]["reboot"]},
+    )
+
+
+def plan_scheduled(cluster: Planner, start_ms: int, end_ms: int, missed: str = "") -> Plan:
+    """Plan the one run of a window."""
+    require_level(cluster)
+    window = cluster.call(api.patch.status())["due_window"]
+    if window is None or (window["start_ms"], window["end_ms"]) != (start_ms, end_ms):
+        raise Failed(INVALID_STATE, "That window is not due, or has already had its run.", "window-not-due")
+    if missed:
+        problem = f"The patch window of {window['start']} was missed. {missed}"
+        return Plan(description="scheduled patching", steps=[(steps.miss_window, problem)], state={"order": []})
+    plan = _plan(cluster, {}, None, force=False, if_down="A scheduled run needs every node.")
+    return Plan(description=f"scheduled {plan.description}", steps=plan.steps, state=plan.state)
+
+
+def require_level(cluster: Cluster) -> None:
+    """Raise Failed below the functional level of patching. A client could not run the steps: they outlast its node."""
+    level = cluster.call(api.cluster.version()).get("level", 0)
+    if level < PATCH_LEVEL:
+        refusal = needs_level(PATCH_LEVEL, level)
+        raise Failed(refusal.status, refusal.message, refusal.code)
+
+
+def _require_able(row: PlannedNode, limits: PatchLimits, if_down: str) -> None:
+    node, host = row["node"], row["host"]
+    if "silent" in host or row["state"] not in ("Up", "Paused"):
+        problem = f"{node} cannot be patched: {host.get('silent', 'it is not up')}."
+        raise Failed(INVALID_STATE, f"{problem} {if_down}", "node-is-down")
+    if host["unmanaged"] and not (limits["has_command"] and limits["reboot"] == "never"):
+        problem = f"{node} refuses to run apt or dnf and to reboot, because {host['unmanaged']}."
+        raise Failed(50, f"{problem} It can only run your own --command, with --reboot never.", "not-supported")
+    if not host["manager"] and not limits["has_command"]:
+        raise Failed(50, f"{node} has neither apt nor dnf. Give the update command with --command.", "not-supported")
+
+
+def _risks(rows: Sequence[PlannedNode]) -> list[str]:
+    nodes_by_text: dict[str, list[str]] = {}
+    for row in rows:
+        for obstacle in row["obstacles"]:
+            nodes_by_text.setdefault(obstacle["text"], []).append(row["node"])
+    return [f"The cluster cannot spare {' or '.join(nodes)}. {text}" for text, nodes in nodes_by_text.items()]
+
+
+def _warnings(outlook: PatchOutlook) -> Iterator[str]:
+    nodes_by_unit: dict[str, list[str]] = {}
+    for row in outlook["nodes"]:
+        for unit in row["host"].get("enabled_units", ()):
+            nodes_by_unit.setdefault(unit, []).append(row["node"])
+    for unit, nodes in nodes_by_unit.items():
+        yield (
+            f"{unit} is enabled on {', '.join(nodes)}, so an update or a reboot starts it outside the cluster. "
+            f"Unless those machines need a server of their own, run there: systemctl disable {shlex.quote(unit)}"
+        )
+    for row in outlook["nodes"]:
+        if outlook["limits"]["reboot"] != "never" and not row["host"]["starts_at_boot"]:
+            yield f"The cluster service on {row['node']} does not start at boot. Run there: systemctl enable clussvc"
+        if row["state"] == "Paused" and not row["left_over"]:
+            yield f"{row['node']} is paused. It is patched too, and stays paused."
