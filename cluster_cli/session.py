@@ -11,6 +11,7 @@ from typing import Any, Literal
 from clussvc import api
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.api.requests import Change, Query, R, declaration_of
+from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report, needs_level
 from clussvc.model.user_input import units
@@ -19,10 +20,10 @@ from clussvc.operations.cluster import WaitState as WaitState
 from cluster_cli import streams
 from cluster_cli.output import impact
 
-STATUS_PENDING = 997
+STATUS_PENDING = Win32.IO_PENDING
 """The wait ended but the operation continues (ERROR_IO_PENDING)."""
-STATUS_RESOURCE_FAILED = 5038
-STATUS_CANCELLED = 1223
+STATUS_RESOURCE_FAILED = Win32.RESOURCE_FAILED
+STATUS_CANCELLED = Win32.CANCELLED
 STATUS_UNHEALTHY = 3
 """The result of --check."""
 
@@ -153,7 +154,9 @@ class Session:
     def require_level_2_release(self, remedy: str = "Upgrade every node, then run 'cluster upgrade finish'.") -> None:
         """Raise CommandFailed if the node's release does not know the features of functional level 2."""
         if not self.has_impact:
-            raise CommandFailed(50, f"The answering node runs an earlier release. {remedy}", "not-supported")
+            raise CommandFailed(
+                Win32.NOT_SUPPORTED, f"The answering node runs an earlier release. {remedy}", "not-supported"
+            )
 
     def require_level(self, wanted: int) -> None:
         """Raise CommandRefused if the cluster is below that functional level."""
@@ -341,7 +344,9 @@ def _refuse_changing_job(start: Query[Any]) -> None:
 
 def _not_supported() -> CommandFailed:
     return CommandFailed(
-        50, "The answering node runs an earlier release, which does not support this command.", "not-supported"
+        Win32.NOT_SUPPORTED,
+        "The answering node runs an earlier release, which does not support this command.",
+        "not-supported",
     )
 
 
@@ -353,7 +358,11 @@ def wait_limit(argument: str | None, *, given: bool, default_s: float | None) ->
         return None
     limit_s = amount_of("/wait", argument, "s")
     if limit_s > 86_400:
-        raise CommandFailed(87, f"/wait:{argument} is longer than a day; use /wait alone for no limit.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"/wait:{argument} is longer than a day; use /wait alone for no limit.",
+            "bad-argument",
+        )
     return float(limit_s)
 
 
@@ -362,9 +371,11 @@ def amount_of(option: str, argument: str, unit: str) -> int:
     try:
         amount = units.parse(argument, unit)
     except ValueError as error:
-        raise CommandFailed(87, f"{option}: {error}.", "bad-argument") from error
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{option}: {error}.", "bad-argument") from error
     if amount < 0:
-        raise CommandFailed(87, f"{option}: {argument} is negative; give 0 or more.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"{option}: {argument} is negative; give 0 or more.", "bad-argument"
+        )
     return amount
 
 

@@ -111,6 +111,7 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.model",
     "clussvc.api",
     "clussvc.compat.answers",
+    "clussvc.compat.win32",
     "clussvc.admin.client",
     "clussvc.admin.operations.client",
     "clussvc.operations",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from clussvc.admin.checks.network.farm_interfaces import shared_interface_refusal
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.claims import claim_conflicts, conflict_remedy, describe_conflict, describe_unchecked
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
@@ -44,7 +45,7 @@ def claim_refusal(
         if complete or not conflict.claim.by_default:
             return Report.of(
                 f"{conflict.claim.kind.replace(' ', '-')}-in-use",
-                5057,
+                Win32.IPADDR_IN_USE,
                 "{message} Nothing was changed.",
                 message=message,
             )

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
 from clussvc.membership.fence_levels import device_defect, disabled_devices, fence_levels
 from clussvc.membership.fencing import level_name
@@ -132,7 +133,7 @@ def check_parameters(
             raise
         return Report.of(
             "bad-property",
-            87,
+            Win32.INVALID_PARAMETER,
             "{agent} cannot use these parameters of {owner}: {message}. Nothing was changed.",
             agent=device.agent,
             owner=owner,
@@ -213,7 +214,7 @@ class Fenced:
         """
         return Report.of(
             "fenced-unconfirmed",
-            5050 if code == "no-quorum" else 1460,
+            Win32.NODE_DOWN if code == "no-quorum" else Win32.TIMEOUT,
             "Fence device {level} powered off node {node}, but the cluster could not confirm that afterwards ({code})."
             " Check 'cluster node'; if quorum depended on {node}, start it again.",
             level=self.level,
@@ -256,7 +257,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
         failures=Listed(failures, "; "),
         command=Suggestion("node confirm-down", node.name),
     )
-    return Report(code="fencing-failed", status=1, message=message)
+    return Report(code="fencing-failed", status=Win32.INVALID_FUNCTION, message=message)
 
 
 def _not_started(node: Node, refusal: Report) -> Report:
@@ -264,7 +265,9 @@ def _not_started(node: Node, refusal: Report) -> Report:
     if refusal.code != "outcome-unknown":
         return refusal
     message = f"Node {node.name} was not fenced, because this node could not confirm its quorum."
-    return Report.of("no-quorum", 5050, "{message} Use a node of the majority. Nothing was changed.", message=message)
+    return Report.of(
+        "no-quorum", Win32.NODE_DOWN, "{message} Use a node of the majority. Nothing was changed.", message=message
+    )
 
 
 def _stops_or_restarts(access: ClusterAccess, config: Config, node: Node) -> bool:

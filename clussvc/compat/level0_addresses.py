@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
+from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
@@ -18,7 +19,7 @@ from clussvc.nlb.config.properties import TYPE_NAME, claimed_addresses
 from clussvc.nlb.mac import Address
 
 _IP_ADDRESS = "IP Address"
-_STATUS_DUPLICATE_ADDRESS = 5057
+_STATUS_DUPLICATE_ADDRESS = Win32.IPADDR_IN_USE
 """ERROR_CLUSTER_IPADDR_IN_USE: the cluster IP address is already in use."""
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Set
 
+from clussvc.compat.win32 import Win32
 from clussvc.core.context import NodeContext
 from clussvc.core.events import CommandArrived
 from clussvc.global_update import updates
@@ -83,7 +84,7 @@ def refusal_for_space(context: NodeContext, own: HealthFault, command: CommandAr
         "The data directory is full or read-only on {names}. Nothing was changed. Free disk space and try again.",
         names=names,
     )
-    return Report(code="disk-full", status=112, message=message)
+    return Report(code="disk-full", status=Win32.DISK_FULL, message=message)
 
 
 def _is_operation(update: updates.Update) -> bool:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from clussvc import api
 from clussvc.api.requests import Start
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from cluster_cli import commands
 from cluster_cli.commands import preview, properties, secret_values
@@ -81,7 +82,9 @@ def _revision_screen(session: Session, group: str, rows: Sequence[RevisionRow], 
     row = next((row for row in rows if row["revision"] == number), None)
     if row is None:
         known = ", ".join(str(row["revision"]) for row in rows) or "none"
-        raise CommandFailed(1168, f"Group '{group}' has no revision {number}; it has: {known}.", "revision-not-found")
+        raise CommandFailed(
+            Win32.NOT_FOUND, f"Group '{group}' has no revision {number}; it has: {known}.", "revision-not-found"
+        )
     facts = [
         ("Revision", f"{number}{' (current)' if row['current'] else ''}"),
         ("Outcome", row["outcome"]),

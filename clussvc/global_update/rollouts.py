@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import Accepted, Result, find_group, with_groups, with_resources
 from clussvc.global_update.updates import MarkRollout, PinValues, RecordRevision
@@ -15,7 +16,6 @@ from clussvc.model.resources.deployments import RUNNING, Revision, in_effect, tr
 from clussvc.model.user_input.file_digests import files_by_digest, with_files
 
 _BUSY = 170
-_INVALID_STATE = 5023
 
 
 def pin_values(config: Config, update: PinValues) -> Result:
@@ -63,7 +63,7 @@ def record_revision(config: Config, update: RecordRevision, at_ms: int) -> Resul
     files = {**files_by_digest(resource.private for resource in config.resources_of(group.id)), **group.revision_files}
     if not files.keys() >= {*revision.files}:
         template = "The configuration files of group {group!r} were changed meanwhile. Repeat the deployment."
-        return Report.of("configuration-changed", _INVALID_STATE, template, group=group.name)
+        return Report.of("configuration-changed", Win32.INVALID_STATE, template, group=group.name)
     return Accepted(config=with_groups(config, [_with_revisions(group, (*earlier, revision), files)]))
 
 

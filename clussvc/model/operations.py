@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, unique
 from typing import Final
 
+from clussvc.compat.win32 import Win32
 from clussvc.model.records import NOBODY, Author
 
 OPERATIONS_LEVEL: Final = 3
@@ -192,7 +193,9 @@ class Operation:
 
     def abandoned(self, because: str, at_ms: int) -> Operation:
         """Return the record as ended, without any undo or clean-up."""
-        error = Failure(code="operation-abandoned", status=5023, message=f"The operation was abandoned: {because}.")
+        error = Failure(
+            code="operation-abandoned", status=Win32.INVALID_STATE, message=f"The operation was abandoned: {because}."
+        )
         left_behind = "Its steps and temporary changes were not reverted; check the objects that it had locked."
         return self.with_progress(replace(self.progress, error=error, left_behind=left_behind, ended=True), at_ms)
 

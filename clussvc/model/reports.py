@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import TYPE_CHECKING, Any
 
+from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Flag, Listed, Message, Suggestion, fields_of, message_from_plain, message_to_plain
 from clussvc.model.user_input.spelling import closest_name
 
@@ -78,7 +79,7 @@ def node_not_found(name: str, known: Iterable[str]) -> Report:
     """No member has that name."""
     return Report.of(
         "node-not-found",
-        5042,
+        Win32.NODE_NOT_FOUND,
         "Node {name!r} is not a member of this cluster; its nodes are: {known}.",
         name=name,
         known=_listed(known),
@@ -89,7 +90,7 @@ def group_not_found(name: str) -> Report:
     """No group has that name."""
     return Report.of(
         "group-not-found",
-        5013,
+        Win32.GROUP_NOT_FOUND,
         "There is no group {name!r}; '{command}' lists them.",
         "group-not-found",
         name=name,
@@ -101,7 +102,7 @@ def resource_not_found(name: str) -> Report:
     """No resource has that name."""
     return Report.of(
         "resource-not-found",
-        5007,
+        Win32.RESOURCE_NOT_FOUND,
         "There is no resource {name!r}; '{command}' lists them.",
         "resource-not-found",
         name=name,
@@ -121,14 +122,14 @@ def type_not_found(name: str, known: Iterable[str], *, installed: bool = False) 
             name=name,
             command=Suggestion("type register", name),
         )
-    return Report(code="type-not-found", status=5078, message=message)
+    return Report(code="type-not-found", status=Win32.RESOURCE_TYPE_NOT_FOUND, message=message)
 
 
 def type_refused(name: str, reason: str) -> Report:
     """The declaration of a resource type cannot be registered."""
     return Report.of(
         "type-refused",
-        87,
+        Win32.INVALID_PARAMETER,
         "The resource type {name!r} cannot be registered: {reason}. Nothing was changed.",
         name=name,
         reason=reason,
@@ -139,7 +140,7 @@ def type_in_use(name: str, resources: Iterable[str]) -> Report:
     """Resources of that type exist."""
     return Report.of(
         "type-in-use",
-        5023,
+        Win32.INVALID_STATE,
         "The resource type {name!r} is used by {resources}; delete these resources first.",
         name=name,
         resources=_listed(resources),
@@ -150,7 +151,7 @@ def type_is_built_in(name: str) -> Report:
     """A built-in type cannot be deleted."""
     return Report.of(
         "type-fixed",
-        5023,
+        Win32.INVALID_STATE,
         "The resource type {name!r} is built in and cannot be deleted.",
         "type-is-built-in",
         name=name,
@@ -161,7 +162,7 @@ def type_missing(group: str, node: str, resource: str, type_name: str) -> Report
     """A resource type that the group needs is not installed on the node."""
     return Report.of(
         "type-missing",
-        5071,
+        Win32.NODE_CANT_HOST_RESOURCE,
         "Group {group!r} cannot run on {node}: the type {type_name} of resource {resource!r} is not installed there."
         " Install the package that provides it.",
         "type-missing",
@@ -176,7 +177,7 @@ def type_unusable(group: str, node: str, type_name: str, reason: str, remedy: st
     """A resource type that the group needs is installed on the node, but cannot be used there."""
     template = "Group {group!r} cannot run on {node}: the type {type_name} {reason}. On that node, {remedy}."
     message = Message(template, group=group, node=node, type_name=type_name, reason=reason, remedy=remedy)
-    return Report(code="type-missing", status=5071, message=message)
+    return Report(code="type-missing", status=Win32.NODE_CANT_HOST_RESOURCE, message=message)
 
 
 def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bool = False) -> Report:
@@ -190,7 +191,7 @@ def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bo
     )
     return Report.of(
         f"{kind}-in-use",
-        5057,
+        Win32.IPADDR_IN_USE,
         "Resource {resource!r} cannot have the {kind} {item}: it belongs to {other}.{reason} Choose another {kind} for"
         " one of them. Nothing was changed.",
         resource=resource,
@@ -205,7 +206,7 @@ def object_exists(kind: str, name: str) -> Report:
     """An object of that kind already has the name."""
     return Report.of(
         "object-exists",
-        5010,
+        Win32.OBJECT_ALREADY_EXISTS,
         "A {kind} named {name!r} already exists; choose another name.",
         "object-exists",
         kind=kind,
@@ -217,7 +218,7 @@ def bad_name(kind: str, name: str, reason: str) -> Report:
     """The name cannot be used."""
     return Report.of(
         "bad-name",
-        87,
+        Win32.INVALID_PARAMETER,
         "{name!r} is not a valid {kind} name: {reason}.",
         "bad-name",
         name=name,
@@ -230,7 +231,7 @@ def bad_property(owner: str, name: str, reason: str) -> Report:
     """A property value is invalid."""
     return Report.of(
         "bad-property",
-        87,
+        Win32.INVALID_PARAMETER,
         "Property {name} of {owner}: {reason}. Nothing was changed.",
         name=name,
         owner=owner,
@@ -252,7 +253,7 @@ def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
         )
     return Report.of(
         "unknown-property",
-        87,
+        Win32.INVALID_PARAMETER,
         "There is no common property {name!r} of {owner}. {remedy}",
         "unknown-property",
         owner=owner,
@@ -267,7 +268,7 @@ def read_only_property(owner: str, name: str) -> Report:
     remedy = _REMEDIES.get(name, "It is shown for information only.")
     return Report.of(
         "read-only-property",
-        5089,
+        Win32.RESOURCE_PROPERTY_UNCHANGEABLE,
         "Property {name} of {owner} cannot be set. {remedy}",
         name=name,
         owner=owner,
@@ -287,7 +288,7 @@ def not_configured(resource: str, problems: str) -> Report:
     """A resource cannot be brought online because its private properties are incomplete."""
     return Report.of(
         "bad-property",
-        87,
+        Win32.INVALID_PARAMETER,
         "Resource {resource!r} cannot be brought online: {problems}. Set it ({command}). Nothing was changed.",
         "not-configured",
         resource=resource,
@@ -300,7 +301,7 @@ def group_not_empty(name: str, resources: Iterable[str]) -> Report:
     """A group that has resources cannot be deleted."""
     return Report.of(
         "group-not-empty",
-        5023,
+        Win32.INVALID_STATE,
         "Group {name!r} still contains {resources}; delete or move them first.",
         "group-not-empty",
         name=name,
@@ -312,7 +313,7 @@ def dependency_cycle(path: Iterable[str]) -> Report:
     """The dependency would create a cycle."""
     return Report.of(
         "dependency-cycle",
-        5069,
+        Win32.DEPENDENCY_NOT_ALLOWED,
         "This dependency would create a cycle: {path}. Remove one of these dependencies first.",
         "dependency-cycle",
         path=Listed(path, " -> "),
@@ -323,7 +324,7 @@ def dependency_other_group(resource: str, provider: str, group: str) -> Report:
     """The two resources are in different groups."""
     return Report.of(
         "dependency-other-group",
-        5069,
+        Win32.DEPENDENCY_NOT_ALLOWED,
         "{resource!r} cannot depend on {provider!r}, which is in group {group!r}; move one of them ({command}),"
         " because dependencies work only within a group.",
         "dependency-other-group",
@@ -337,7 +338,11 @@ def dependency_other_group(resource: str, provider: str, group: str) -> Report:
 def dependency_exists(resource: str, provider: str) -> Report:
     """The dependency already exists."""
     return Report.of(
-        "dependency-exists", 5003, "{resource!r} already depends on {provider!r}.", resource=resource, provider=provider
+        "dependency-exists",
+        Win32.DEPENDENCY_ALREADY_EXISTS,
+        "{resource!r} already depends on {provider!r}.",
+        resource=resource,
+        provider=provider,
     )
 
 
@@ -345,7 +350,7 @@ def dependency_not_found(resource: str, provider: str) -> Report:
     """The dependency does not exist."""
     return Report.of(
         "dependency-not-found",
-        5002,
+        Win32.DEPENDENCY_NOT_FOUND,
         "{resource!r} does not depend on {provider!r}. To list its dependencies: {command}",
         "dependency-not-found",
         resource=resource,
@@ -358,7 +363,7 @@ def dependents_exist(resource: str, dependents: Iterable[str]) -> Report:
     """Other resources depend on the resource."""
     return Report.of(
         "dependents-exist",
-        5001,
+        Win32.DEPENDENT_RESOURCE_EXISTS,
         "{dependents} would be left depending on {resource!r}; remove the dependency first, or delete what depends on"
         " it.",
         "dependents-exist",
@@ -371,7 +376,7 @@ def missing_dependency(resource: str, type_name: str, wanted: str) -> Report:
     """A dependency that the type requires is missing."""
     return Report.of(
         "missing-dependency",
-        5002,
+        Win32.DEPENDENCY_NOT_FOUND,
         "{resource!r} is a {type_name} and needs a dependency on a resource of type {wanted}. Add it with: {command}",
         "missing-dependency",
         resource=resource,
@@ -385,7 +390,7 @@ def not_possible_owner(group: str, node: str, resource: str, possible: Iterable[
     """The node may not run one of the group's resources."""
     return Report.of(
         "not-possible-owner",
-        5071,
+        Win32.NODE_CANT_HOST_RESOURCE,
         "Group {group!r} cannot run on {node}: resource {resource!r} may only run on {possible}. To make that node a"
         " possible owner: {command}",
         "not-possible-owner",
@@ -402,7 +407,7 @@ def node_is_down(node: str, because: str = "") -> Report:
     reason = f" ({because})" if because else ""
     return Report.of(
         "node-down",
-        5050,
+        Win32.NODE_DOWN,
         "Node {node} is down{reason}; start its cluster service ('{command}') or choose another node.",
         "node-is-down",
         node=node,
@@ -418,14 +423,14 @@ def node_is_unhealthy(node: str, because: str) -> Report:
         node=node,
         because=because,
     )
-    return Report(code="node-unfit", status=5050, message=message)
+    return Report(code="node-unfit", status=Win32.NODE_DOWN, message=message)
 
 
 def node_is_paused(node: str) -> Report:
     """The node is paused and accepts no groups."""
     return Report.of(
         "node-paused",
-        5070,
+        Win32.NODE_PAUSED,
         "Node {node} is paused and accepts no groups; '{command}' ends the pause.",
         "node-is-paused",
         node=node,
@@ -435,14 +440,14 @@ def node_is_paused(node: str) -> Report:
 
 def node_not_paused(node: str) -> Report:
     """A node that is not paused cannot be resumed."""
-    return Report.of("node-not-paused", 5058, "Node {node} is not paused.", node=node)
+    return Report.of("node-not-paused", Win32.NODE_NOT_PAUSED, "Node {node} is not paused.", node=node)
 
 
 def node_in_quarantine(node: str) -> Report:
     """The node is quarantined because it failed too often."""
     return Report.of(
         "node-quarantined",
-        5050,
+        Win32.NODE_DOWN,
         "Node {node} is quarantined because it failed too often; '{command}' ends it.",
         "node-in-quarantine",
         node=node,
@@ -452,14 +457,14 @@ def node_in_quarantine(node: str) -> Report:
 
 def node_not_quarantined(node: str) -> Report:
     """The node is not quarantined."""
-    return Report.of("node-not-quarantined", 5058, "Node {node} is not in quarantine.", node=node)
+    return Report.of("node-not-quarantined", Win32.NODE_NOT_PAUSED, "Node {node} is not in quarantine.", node=node)
 
 
 def fence_device_not_found(name: str) -> Report:
     """No fence device has that name."""
     return Report.of(
         "fence-device-not-found",
-        5007,
+        Win32.RESOURCE_NOT_FOUND,
         "There is no fence device {name!r}; '{command}' lists them.",
         "fence-device-not-found",
         name=name,
@@ -471,7 +476,7 @@ def network_not_found(name: str) -> Report:
     """No network has that name."""
     return Report.of(
         "network-not-found",
-        5045,
+        Win32.NETWORK_NOT_FOUND,
         "There is no network {name!r}; '{command}' lists them.",
         "network-not-found",
         name=name,
@@ -483,7 +488,7 @@ def no_fence_device(node: str) -> Report:
     """The node has no fencing configured."""
     return Report.of(
         "no-fence-device",
-        5007,
+        Win32.RESOURCE_NOT_FOUND,
         "Node {node} has no fence device. Create one with '{create}', or power the node off and confirm that with"
         " '{command}'.",
         node=node,
@@ -496,7 +501,7 @@ def node_is_up(node: str, wanted: str) -> Report:
     """The operation requires the node to be down."""
     return Report.of(
         "node-up",
-        5056,
+        Win32.NODE_UP,
         "Node {node} is up, so {wanted}; stop it first ('{command}').",
         "node-is-up",
         node=node,
@@ -509,7 +514,7 @@ def last_node(node: str) -> Report:
     """The last voting node cannot be removed."""
     return Report.of(
         "last-node",
-        5009,
+        Win32.CANT_EVICT_ACTIVE_NODE,
         "Node {node} is the last voting node and cannot be removed. To destroy the cluster, stop the service on that"
         " node and run '{command}'.",
         "last-node",
@@ -522,7 +527,7 @@ def vote_needed(node: str, down: Iterable[str]) -> Report:
     """Without this node's vote, the up nodes would not be a majority."""
     return Report.of(
         "vote-needed",
-        5009,
+        Win32.CANT_EVICT_ACTIVE_NODE,
         "Node {node} cannot be evicted now: without its vote, the nodes that are up would not be a majority. Start"
         " {down} first, or bring {node} back.",
         "vote-needed",
@@ -533,12 +538,16 @@ def vote_needed(node: str, down: Iterable[str]) -> Report:
 
 def voters_changed() -> Report:
     """The proposal was based on a different set of voters."""
-    return Report(code="voters-changed", status=5083, message="The set of voters changed meanwhile; try again.")
+    return Report(
+        code="voters-changed",
+        status=Win32.DATABASE_SEQMISMATCH,
+        message="The set of voters changed meanwhile; try again.",
+    )
 
 
 def stale(what: str) -> Report:
     """The precondition of an update no longer holds because another update came first. Never shown for commands."""
-    return Report.of("stale", 5023, "Nothing was done: {what}.", what=what)
+    return Report.of("stale", Win32.INVALID_STATE, "Nothing was done: {what}.", what=what)
 
 
 def no_quorum(node: str, detail: str, tie: WitnessTie | None = None) -> Report:
@@ -550,10 +559,10 @@ def no_quorum(node: str, detail: str, tie: WitnessTie | None = None) -> Report:
             cause=tie.cause,
             remedy=tie.remedy,
         )
-        return Report(code="no-quorum", status=5050, message=message)
+        return Report(code="no-quorum", status=Win32.NODE_DOWN, message=message)
     return Report.of(
         "no-quorum",
-        5050,
+        Win32.NODE_DOWN,
         "Node {node} has no quorum ({detail}). Use a node of the majority or start the missing nodes; if the service"
         " has just started, try again in a moment. If the other nodes or the quorum disk are permanently lost, stop"
         " the service on all nodes and start this one with 'clussvc run --forcequorum {node}'. Nothing was changed.",
@@ -565,7 +574,11 @@ def no_quorum(node: str, detail: str, tie: WitnessTie | None = None) -> Report:
 def tie_not_broken(node: str, detail: str) -> Report:
     """One of two nodes has lost the other, and cannot change anything until it has fenced it."""
     return Report.of(
-        "no-quorum", 5050, "Node {node} has no quorum: {detail}. Nothing was changed.", node=node, detail=detail
+        "no-quorum",
+        Win32.NODE_DOWN,
+        "Node {node} has no quorum: {detail}. Nothing was changed.",
+        node=node,
+        detail=detail,
     )
 
 
@@ -573,7 +586,7 @@ def outcome_unknown(detail: str) -> Report:
     """It is unknown whether the change took effect."""
     return Report.of(
         "outcome-unknown",
-        1460,
+        Win32.TIMEOUT,
         "It is unknown whether the change took effect ({detail}). Check before you repeat it.",
         detail=detail,
     )
@@ -583,7 +596,7 @@ def needs_level(wanted: int, present: int) -> Report:
     """The change needs a higher functional level, because nodes of the previous release could not read it."""
     return Report.of(
         "level-too-low",
-        1306,
+        Win32.REVISION_MISMATCH,
         "This needs functional level {wanted}, but the cluster is at level {present}. Upgrade every node to this"
         " release, then run '{command}'.",
         "needs-level",
@@ -595,14 +608,16 @@ def needs_level(wanted: int, present: int) -> Report:
 
 def cannot_raise_level(reason: str) -> Report:
     """The functional level cannot be raised now."""
-    return Report.of("level-stays", 1306, "The functional level cannot be raised: {reason}.", reason=reason)
+    return Report.of(
+        "level-stays", Win32.REVISION_MISMATCH, "The functional level cannot be raised: {reason}.", reason=reason
+    )
 
 
 def group_is_moving(group: str, to: str) -> Report:
     """The group is already moving."""
     return Report.of(
         "group-moving",
-        5908,
+        Win32.GROUP_MOVING,
         "Group {group!r} is already moving{to}; wait until that move has finished.",
         "group-is-moving",
         group=group,
@@ -614,7 +629,7 @@ def not_online(resource: str, state: str) -> Report:
     """The operation requires the resource to be online."""
     return Report.of(
         "resource-not-online",
-        5004,
+        Win32.RESOURCE_NOT_ONLINE,
         "Resource {resource!r} is {state}, not Online; bring it online first.",
         resource=resource,
         state=state,
@@ -625,7 +640,7 @@ def dependency_not_online(resource: str) -> Report:
     """A running resource would depend on one that is not online."""
     return Report.of(
         "resource-online",
-        5019,
+        Win32.RESOURCE_ONLINE,
         "Resource {resource!r} is online; take it offline before giving it a dependency that is not online.",
         resource=resource,
     )
@@ -635,7 +650,7 @@ def token_refused(reason: str) -> Report:
     """A join token was not accepted."""
     return Report.of(
         "token-refused",
-        5,
+        Win32.ACCESS_DENIED,
         "The join token was refused: {reason}. Create a new one with '{command}' on a member.",
         "token-refused",
         reason=reason,
@@ -647,7 +662,7 @@ def joins_refused(cluster: str) -> Report:
     """No node can join a cluster with a local quorum."""
     return Report.of(
         "local-quorum",
-        5039,
+        Win32.INVALID_NODE,
         "Cluster {cluster} has a local quorum, so no other node can join it. Change the quorum first: {majority}, or"
         " {disk} for a shared disk.",
         "joins-refused",
@@ -661,7 +676,7 @@ def quorum_cannot_become(before: str, wanted: str, reason: str) -> Report:
     """The quorum cannot be changed in this way."""
     return Report.of(
         "quorum-change-refused",
-        5068,
+        Win32.INVALID_OPERATION_ON_QUORUM,
         "The {before} cannot become a {wanted} now: {reason}.",
         before=before,
         wanted=wanted,
@@ -671,27 +686,33 @@ def quorum_cannot_become(before: str, wanted: str, reason: str) -> Report:
 
 def witness_refused(reason: str) -> Report:
     """The file share cannot be the witness."""
-    return Report.of("witness-refused", 5069, "This cannot be the witness: {reason}.", reason=reason)
+    return Report.of(
+        "witness-refused", Win32.DEPENDENCY_NOT_ALLOWED, "This cannot be the witness: {reason}.", reason=reason
+    )
 
 
 def limit_reached(what: str, limit: int) -> Report:
     """A documented limit was reached."""
     return Report.of(
-        "limit-reached", 87, "This cluster already has {limit} {what}, the maximum.", limit=limit, what=what
+        "limit-reached",
+        Win32.INVALID_PARAMETER,
+        "This cluster already has {limit} {what}, the maximum.",
+        limit=limit,
+        what=what,
     )
 
 
 def bad_argument(template: str, message_id: str = "", /, **fields: object) -> Report:
     """An argument of a command is invalid. The arguments are those of a :class:`Message`, or a finished message."""
     message = Message(template, message_id, **fields) if fields or message_id else template
-    return Report(code="bad-argument", status=87, message=message)
+    return Report(code="bad-argument", status=Win32.INVALID_PARAMETER, message=message)
 
 
 def access_denied(who: str, needed: str, credential: str = "certificate") -> Report:
     """The caller's role does not permit the operation."""
     return Report.of(
         "access-denied",
-        5,
+        Win32.ACCESS_DENIED,
         "{who} is not permitted to do this; it needs the role {needed}. Ask an administrator for a {credential}"
         " with that role.",
         credential=credential,

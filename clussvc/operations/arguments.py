@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from clussvc.api.requests import Plain, StartType
 from clussvc.api.support import json_steps
+from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.security.secrets import MASK
@@ -67,4 +68,8 @@ def redactor_of(declared: StartType[Any], arguments: Plain) -> Redactor:
 def require_size(what: str, size: int, limit: int) -> None:
     """Raise Failed if a part of the record exceeds its limit."""
     if size > limit:
-        raise Failed(87, f"The {what} of the operation would take {size} bytes; the limit is {limit}.", "too-large")
+        raise Failed(
+            Win32.INVALID_PARAMETER,
+            f"The {what} of the operation would take {size} bytes; the limit is {limit}.",
+            "too-large",
+        )

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Plain, Query
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.run import Run
 
@@ -49,7 +50,7 @@ def run_job(cluster: Cluster, resource: str, name: str, *, node: str = "", **arg
     """
     node = node or cluster.call(api.resource.status(resource))[0]["node"]
     if not node:
-        raise Failed(5023, f"Resource {resource!r} has no single owner. Name a node.", "not-online")
+        raise Failed(Win32.INVALID_STATE, f"Resource {resource!r} has no single owner. Name a node.", "not-online")
     text = json.dumps(arguments)
 
     def requests(job_id: str) -> tuple[Query[Plain], Query[Plain]]:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from enum import Enum, auto, unique
 from typing import Final, NamedTuple, assert_never
 
+from clussvc.compat.win32 import Win32
 from clussvc.model.operations import CANCELLED, Failure, Operation, Progress
 from clussvc.operations.arguments import redactor_of, unpack
 from clussvc.operations.cluster import Aborted, Cancelled, Failed
@@ -19,7 +20,7 @@ from clussvc.operations.run import Driver, Run
 ATTEMPTS_MAX: Final = 3
 """How often an action is tried if there is no way back: an undo, the clean-up, a step past the point of no return."""
 RETRY_PAUSE_S: Final = 2.0
-STATUS_CANCELLED: Final = 1223
+STATUS_CANCELLED: Final = Win32.CANCELLED
 
 Guarded = Callable[[Callable[[], None]], None]
 
@@ -117,7 +118,7 @@ def _try_action(run: Run, kind: Kind, action: Next, log_defect: Callable[[], Non
         except Exception:  # noqa: BLE001 -- a bug in a step must not keep the locks and the temporary changes
             log_defect()
             message = "An internal error occurred in a step of the operation; see the log for details."
-            failure = Failure(code="internal-error", status=1, message=message)
+            failure = Failure(code="internal-error", status=Win32.INVALID_FUNCTION, message=message)
     return failure
 
 

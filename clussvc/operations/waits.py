@@ -7,11 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.model.suggestions import command
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 
-STATUS_PENDING: Final = 997
-STATUS_RESOURCE_FAILED: Final = 5038
+STATUS_PENDING: Final = Win32.IO_PENDING
+STATUS_RESOURCE_FAILED: Final = Win32.RESOURCE_FAILED
 ROUND_S: Final = 3.0
 """The length of one long poll. Between two, a wait notices a cancellation, or that a group keeps failing over."""
 PAUSE_S: Final = 0.05

@@ -8,6 +8,7 @@ from contextvars import ContextVar
 from typing import Final
 
 from clussvc.api.requests import Query, R
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.resources.types.manifests import Manifest
 
@@ -40,4 +41,4 @@ def require_own(manifest: Manifest, kind: str, name: str, types: Collection[str]
     if manifest.types and types and not any(map(manifest.has_type, types)):
         wanted = " or ".join(manifest.types)
         message = f"The plug-in {manifest.word!r} does not apply to {kind} {name!r}. Name one with the type {wanted}."
-        raise Failed(87, message, "plugin-does-not-apply")
+        raise Failed(Win32.INVALID_PARAMETER, message, "plugin-does-not-apply")

@@ -11,6 +11,7 @@ from clussvc.admin.checks.targets import check_others, nodes_to_avoid
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused, answers, makes
 from clussvc.admin.impact import consequences
 from clussvc.api.requests import encoded
+from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import is_wanted
 from clussvc.diagnostics.validate.host.needs import node_needs
 from clussvc.global_update.updates import StopNode, Update
@@ -66,9 +67,9 @@ class PatchHandler(Handler):
         if runs:
             return patch_report(runs[-1])
         if number is None:
-            raise Refused(Report.of("operation-not-found", 1168, "The nodes have not been patched yet."))
+            raise Refused(Report.of("operation-not-found", Win32.NOT_FOUND, "The nodes have not been patched yet."))
         template = "Operation {number} is not a patch run that is still kept. See 'cluster operation list'."
-        raise Refused(Report.of("operation-not-found", 1168, template, number=number))
+        raise Refused(Report.of("operation-not-found", Win32.NOT_FOUND, template, number=number))
 
     @answers(api.patch.outlook)
     def outlook(self, settings: dict[str, str], nodes: list[str] | None = None, details: bool = False) -> PatchOutlook:
@@ -201,7 +202,7 @@ class PatchHandler(Handler):
     def _require_run(self) -> None:
         if not any(run.number == self.caller.operation for run in patch_runs(self.config)):
             message = "Only a running patch operation may make this request. Start one with 'cluster patch'."
-            raise Refused(Report.of("access-denied", 5, message))
+            raise Refused(Report.of("access-denied", Win32.ACCESS_DENIED, message))
 
     def _ids(self, names: Sequence[str]) -> list[NodeId]:
         return [node.id for node in self.config.nodes.values() if node.name in names]

@@ -20,6 +20,7 @@ import structlog
 
 from clussvc import codec
 from clussvc.admin.admission import LARGE_WORK
+from clussvc.compat.win32 import Win32
 from clussvc.configdb.store import DatabaseFull
 from clussvc.core.actions import Action, FenceSelf, LogRecord, Reply, StopService
 from clussvc.core.events import (
@@ -568,7 +569,9 @@ class Runtime:
             proposal = Proposal(request=request, proposer=self._node, at_ms=0, update=update, author=author)
             codec.encode_proposal(proposal)
         except ClusterError as error:
-            return Report.of(error.code, 87, "The change cannot be made: {message}.", message=error.message)
+            return Report.of(
+                error.code, Win32.INVALID_PARAMETER, "The change cannot be made: {message}.", message=error.message
+            )
         waiting = _PendingReply()
         with self._replies_lock:
             if request in self._replies:

@@ -15,6 +15,7 @@ from typing import Final
 
 from clussvc.admin.client import CommandRefused, certificate_folder, connect
 from clussvc.api.support.owners import Owner
+from clussvc.compat.win32 import Win32
 from clussvc.model import messages
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
@@ -31,7 +32,7 @@ from cluster_cli.inputs.lists import split_list
 from cluster_cli.output import render
 from cluster_cli.session import FAILURES, CommandFailed, Session, report_of, wait_limit
 
-BAD_SYNTAX = 87
+BAD_SYNTAX = Win32.INVALID_PARAMETER
 
 _SINGLE_CLUSTER_OPTIONS: Final = (
     "ipaddress",

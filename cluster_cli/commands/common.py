@@ -14,6 +14,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import R
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.api.support.owners import Owner
+from clussvc.compat.win32 import Win32
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ERROR_CODE_VARIABLE, ClusterError
 from clussvc.operations.cluster import Outcome
@@ -80,9 +81,11 @@ def service_program(args: Sequence[str], *, quiet: bool = False, own_code: bool 
         stderr = (finished.stderr or "").strip().removeprefix("clussvc: ")
         message, _, code = stderr.rpartition(f"\n{ERROR_CODE_VARIABLE}=")
         if message:
-            raise CommandFailed(87 if code.startswith("bad-") else 1, message, code)
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER if code.startswith("bad-") else Win32.INVALID_FUNCTION, message, code
+            )
         raise CommandFailed(
-            finished.returncode if finished.returncode > 0 else 1,
+            finished.returncode if finished.returncode > 0 else Win32.INVALID_FUNCTION,
             stderr or f"'clussvc {args[0]}' failed with exit code {finished.returncode}; see its message above.",
             f"{args[0]}-failed",
         )
@@ -195,7 +198,9 @@ def with_outcome(progress: WaitState, reason: str, screen: Screen) -> Screen:
 def single(lines: Sequence[R]) -> R:
     """Return the only row of an answer about one named object."""
     if len(lines) != 1:
-        raise CommandFailed(1, "The cluster service did not return exactly one object.", "bad-answer")
+        raise CommandFailed(
+            Win32.INVALID_FUNCTION, "The cluster service did not return exactly one object.", "bad-answer"
+        )
     return lines[0]
 
 

@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
 from clussvc.api.support.owners import Owner
+from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import MASK, SECRET_PROPERTIES
 from clussvc.model.user_input import units
 from clussvc.model.user_input.programs import split_entry
@@ -158,7 +159,7 @@ class Properties:
         found = [row for row in rows if row["name"].casefold() == name.casefold()]
         if not found:
             message = f"{name!r} is not set on {self._subject}; it has: {', '.join(row['name'] for row in rows)}."
-            raise CommandFailed(87, message, "property-not-found")
+            raise CommandFailed(Win32.INVALID_PARAMETER, message, "property-not-found")
         return min(found, key=lambda row: row["read_only"])
 
     def set(self, settings: Sequence[Assigned], secret_files: Sequence[str] = (), secret: Sequence[str] = ()) -> Screen:
@@ -222,7 +223,9 @@ class Properties:
             near = get_close_matches(name.casefold(), spelled, 1, 0.9)
             if near and all(row["name"].casefold() != name.casefold() for row in self._private_rows()):
                 problem = f"{name!r} is not a property of {self._subject}; did you mean {spelled[near[0]]!r}?"
-                raise CommandFailed(87, f"{problem} For a private property, add --private.", "bad-argument")
+                raise CommandFailed(
+                    Win32.INVALID_PARAMETER, f"{problem} For a private property, add --private.", "bad-argument"
+                )
 
     def unset(self, names: Sequence[str]) -> Screen:
         """Reset properties in one atomic change."""
@@ -286,7 +289,7 @@ def converted(settings: Sequence[Assigned], quantities: Mapping[str, units.Quant
             quantity.require_unit(each.text)
             text = quantity.stored(each.text)
         except ValueError as error:
-            raise CommandFailed(87, f"{each.name}: {error}.", "bad-property") from error
+            raise CommandFailed(Win32.INVALID_PARAMETER, f"{each.name}: {error}.", "bad-property") from error
         result.append(each if text == each.text else replace(each, text=text, parts=(text,)))
     return tuple(result)
 

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.security.mask import SECRET_PROPERTIES
 from clussvc.model.user_input.programs import split_entry
 from cluster_cli.session import CommandFailed, Session, UsageError
@@ -63,7 +64,9 @@ def read_secret(name: str, source: str) -> str:
         except (OSError, RuntimeError) as error:
             reason = getattr(error, "strerror", "no such home directory")
             remedy = "Check its path, which is not shown in case you gave the secret instead."
-            raise CommandFailed(2, f"The file for {name} cannot be read: {reason}. {remedy}", "no-file") from None
+            raise CommandFailed(
+                Win32.FILE_NOT_FOUND, f"The file for {name} cannot be read: {reason}. {remedy}", "no-file"
+            ) from None
         except UnicodeDecodeError:
             raise UsageError(f"The value for {name} is not UTF-8 text; encode a binary key first, as base64.") from None
     if not text:

@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TextIO
 
+from clussvc.compat.win32 import Win32
 from clussvc.packages import discovery
 from cluster_cli import templates
 from cluster_cli.session import CommandFailed
@@ -42,7 +43,7 @@ _thread: Final = _Thread()
 
 def only_in_a_terminal() -> CommandFailed:
     """Return the refusal of something that a page cannot do."""
-    return CommandFailed(5, "This command is only available in a terminal.", "needs-terminal")
+    return CommandFailed(Win32.ACCESS_DENIED, "This command is only available in a terminal.", "needs-terminal")
 
 
 def take_standard_streams() -> tuple[TextIO, TextIO]:

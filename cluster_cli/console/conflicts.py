@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.security.secrets import MASK
 from cluster_cli.session import CommandFailed
 
@@ -37,7 +38,7 @@ def require_unchanged(query: Callable[..., Any], shown: Shown) -> None:
             what = f"{each.get('name') or f'the {method}'} of {arguments[0] if arguments else 'the cluster'}"
             now = "not set" if present is None else repr(", ".join(present) if isinstance(present, list) else present)
             message = f"Someone else changed {what} while you were editing; the value is now {now}."
-            raise CommandFailed(5023, f"{message} Your change was not made.", "property-changed")
+            raise CommandFailed(Win32.INVALID_STATE, f"{message} Your change was not made.", "property-changed")
 
 
 def _value(answer: Any, name: str | None) -> Any:

@@ -9,6 +9,7 @@ from clussvc import api
 from clussvc.admin.client import ClusterClient
 from clussvc.api.requests import Change, Query, QueryType, R, declaration_of
 from clussvc.api.support.roles import Role
+from clussvc.compat.win32 import Win32
 from cluster_cli.console import conflicts
 from cluster_cli.console.confinement import only_in_a_terminal
 from cluster_cli.session import CommandFailed, Session, WhatIfStop
@@ -16,7 +17,9 @@ from cluster_cli.session import CommandFailed, Session, WhatIfStop
 
 def unknown_request() -> CommandFailed:
     """Return the refusal of a request that no page of this release sends."""
-    return CommandFailed(87, "The console does not know this request; reload the page.", "bad-argument")
+    return CommandFailed(
+        Win32.INVALID_PARAMETER, "The console does not know this request; reload the page.", "bad-argument"
+    )
 
 
 class OperationRuns(Exception):

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from cluster_cli.session import CommandFailed, Session
 
 UPLOAD_BYTES_MAX: Final = 32 << 20
@@ -43,7 +44,7 @@ class Transfers:
             return str(self._add(file))
         except OSError as error:
             message = f"The console cannot use a temporary file on this node: {error.strerror}."
-            raise CommandFailed(5, message, "no-file") from error
+            raise CommandFailed(Win32.ACCESS_DENIED, message, "no-file") from error
 
     def _add(self, file: Mapping[str, Any]) -> Path:
         if self.directory is None:
@@ -68,9 +69,11 @@ class Transfers:
         self._bytes_left -= len(unpacked)
         if self._bytes_left < 0:
             message = f"The file is larger than {UPLOAD_BYTES_MAX >> 20} MiB; run the command in a terminal."
-            raise CommandFailed(87, message, "too-large")
+            raise CommandFailed(Win32.INVALID_PARAMETER, message, "too-large")
         if not stream.eof:
-            raise CommandFailed(87, "The upload is incomplete; choose the file again.", "bad-argument")
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER, "The upload is incomplete; choose the file again.", "bad-argument"
+            )
         return unpacked
 
     def downloaded(self) -> str:

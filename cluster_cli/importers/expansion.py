@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from clussvc.compat.win32 import Win32
 from cluster_cli.session import CommandFailed
 
 CHARACTERS_MAX: Final = 16 << 20
@@ -23,4 +24,6 @@ class Expansion:
         self._characters += characters
         if self._characters > CHARACTERS_MAX:
             problem = f"The configuration is too large: its {self._cause} add more than {CHARACTERS_MAX:,} characters"
-            raise CommandFailed(87, f"{problem}. Remove what is not needed, or import it in parts.", "too-large")
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER, f"{problem}. Remove what is not needed, or import it in parts.", "too-large"
+            )

@@ -16,6 +16,7 @@ from typing import Any, Final
 import yaml
 
 from clussvc.api.support.sizes import REQUEST, check_document, require_size, too_large
+from clussvc.compat.win32 import Win32
 from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input import units
@@ -104,11 +105,15 @@ def read(name: str) -> dict[str, Any]:
         check_document(document)
         return document
     except ClusterError as problem:
-        raise CommandFailed(13, f"{name} cannot be used: {problem.message}", "bad-document") from problem
+        raise CommandFailed(
+            Win32.INVALID_DATA, f"{name} cannot be used: {problem.message}", "bad-document"
+        ) from problem
     except OSError as problem:
-        raise CommandFailed(2, f"{name} cannot be read: {problem.strerror or problem}.", "no-file") from problem
+        raise CommandFailed(
+            Win32.FILE_NOT_FOUND, f"{name} cannot be read: {problem.strerror or problem}.", "no-file"
+        ) from problem
     except ValueError as problem:
-        raise CommandFailed(13, f"{name} cannot be used: {problem}.", "bad-document") from problem
+        raise CommandFailed(Win32.INVALID_DATA, f"{name} cannot be used: {problem}.", "bad-document") from problem
 
 
 def _read_sources(document: dict[str, Any], directory: Path) -> None:
@@ -160,7 +165,9 @@ def write(name: str, text: str) -> None:
     try:
         replace_file(path, text.encode(), temporary=path.with_name(f".{path.name}.{os.getpid()}"))
     except OSError as problem:
-        raise CommandFailed(5, f"{name} cannot be written: {problem.strerror or problem}.", "no-file") from problem
+        raise CommandFailed(
+            Win32.ACCESS_DENIED, f"{name} cannot be written: {problem.strerror or problem}.", "no-file"
+        ) from problem
 
 
 def parse_yaml(text: str) -> dict[str, Any]:

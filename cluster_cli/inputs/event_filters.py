@@ -11,6 +11,7 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Query
 from clussvc.api.support.owners import Owner
+from clussvc.compat.win32 import Win32
 from clussvc.model.records import Selection
 from clussvc.model.service_log.event_names import EVENTS
 from clussvc.model.user_input.spelling import closest_name
@@ -56,17 +57,19 @@ def _check_period(session: Session, only: Mapping[str, Any]) -> None:
     if only.get("since_ms", 0) > only.get("until_ms", float("inf")):
         swap = f"swap {session.option('since')} and {session.option('until')}"
         message = f"The period ends before it begins; {swap}. An age such as 2h counts back from now."
-        raise CommandFailed(87, message, "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, message, "bad-argument")
 
 
 def _check_kind(call: Call, kind: str) -> None:
     if not kind or kind.casefold() in (*KINDS, *EVENTS) or _newest(call, kind=kind):
         return
     if near := closest_name(kind, (*KINDS, *EVENTS)):
-        raise CommandFailed(87, f"There is no kind of event {kind!r}; did you mean {near!r}?", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"There is no kind of event {kind!r}; did you mean {near!r}?", "bad-argument"
+        )
     if "." not in kind or "*" in kind:  # Any other name may be that of a rare event.
         remedy = f"use {', '.join(KINDS)}, or the name of an event such as group.moved"
-        raise CommandFailed(87, f"There is no kind of event {kind!r}; {remedy}.", "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"There is no kind of event {kind!r}; {remedy}.", "bad-argument")
 
 
 def _check_object(call: Call, name: str) -> None:
@@ -76,7 +79,7 @@ def _check_object(call: Call, name: str) -> None:
     if name.casefold() not in map(str.casefold, names):
         near = _suggestion(name, [*names, *(each["object"] for each in _newest(call, EVENTS_SEARCHED))])
         problem = f"Neither the configuration nor the event history has an object {name!r}"
-        raise CommandFailed(87, f"{problem}{near or '; check the name.'}", "object-not-found")
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{problem}{near or '; check the name.'}", "object-not-found")
 
 
 def _remark(call: Call, only: Mapping[str, Any]) -> str:

@@ -15,6 +15,7 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused, connect, listed_target
 from clussvc.api.requests import Change, Query, R
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.user_input.text import read_text
 from clussvc.nlb.config.port_rule import RuleScope
 from cluster_cli.nlb import health, waiting
@@ -353,7 +354,11 @@ def _local_report(invocation: NlbInvocation, session: Session) -> Screen:
     if host and not all(_is_answering_host(cluster, host) for cluster in clusters):
         command = f"nlb {invocation.command}"
         problem = f"'{command}' reports only on the answering node, and cannot select the host {host!r}"
-        raise CommandFailed(87, f"{problem}. Run '{command} {invocation.scope.cluster}' on that node.", "bad-syntax")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"{problem}. Run '{command} {invocation.scope.cluster}' on that node.",
+            "bad-syntax",
+        )
     query, lines_of = _LOCAL_REPORTS[invocation.command]
     answers = [session.call(query(cluster["name"])) for cluster in clusters]
     blocks = (_block(cluster, lines_of(cluster, answer)) for cluster, answer in zip(clusters, answers, strict=True))
@@ -443,7 +448,11 @@ def _ip2mac(invocation: NlbInvocation, session: Session) -> Screen:
 def _rule(invocation: NlbInvocation, session: Session) -> Screen:
     cluster, *rest = invocation.args
     if len(rest) == 1 or (rest and rest[0].casefold() not in ("add", "remove", "set")):
-        raise CommandFailed(87, f'After {cluster!r} write: add "RULE", remove "RULE" or set "RULE".', "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f'After {cluster!r} write: add "RULE", remove "RULE" or set "RULE".',
+            "bad-argument",
+        )
     if not rest:
         return rules_screen(session, cluster)
     resource, probe = invocation.options.get("resource", ""), invocation.options.get("probe", "")
@@ -578,7 +587,7 @@ def _save_host_list(session: Session, path: Path) -> Screen:
     try:
         path.write_text("".join(f"{address}\n" for address in addresses))
     except OSError as error:
-        raise CommandFailed(1, f"{path} cannot be written: {error.strerror}.", "file") from error
+        raise CommandFailed(Win32.INVALID_FUNCTION, f"{path} cannot be written: {error.strerror}.", "file") from error
     return Screen(text=f"{len(addresses)} host(s) were written to {path}.", data=addresses)
 
 
@@ -589,7 +598,7 @@ def _load_host_list(path: Path) -> Screen:
             raw = file.read(HOST_LIST_BYTES_MAX + 1)
         text = read_text(raw)
     except OSError as error:
-        raise CommandFailed(1, f"{path} cannot be read: {error.strerror}.", "file") from error
+        raise CommandFailed(Win32.INVALID_FUNCTION, f"{path} cannot be read: {error.strerror}.", "file") from error
     except ValueError as error:
         raise UsageError(f"{path}: {error}.") from error
     targets = [target for line in text.splitlines() if (target := listed_target(line))]

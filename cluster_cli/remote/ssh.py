@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from clussvc.compat.win32 import Win32
 from cluster_cli.session import CommandFailed
 
 SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
@@ -62,7 +63,7 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
 @contextlib.contextmanager
 def _started(host: str, args: tuple[str, ...]) -> Iterator[subprocess.Popen[str]]:
     if host.startswith("-"):
-        raise CommandFailed(87, f"{host!r} is not a valid host name.", "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{host!r} is not a valid host name.", "bad-argument")
     try:
         process = subprocess.Popen(
             [*shlex.split(os.environ.get("CLUSSVC_SSH") or SSH), host, shlex.join(args)],
@@ -84,4 +85,8 @@ def _started(host: str, args: tuple[str, ...]) -> Iterator[subprocess.Popen[str]
 
 
 def _failed(host: str, output: str) -> CommandFailed:
-    return CommandFailed(1722, f"{host}: {' '.join(output.split())[-600:] or 'it does not answer'}", "machine-failed")
+    return CommandFailed(
+        Win32.RPC_S_SERVER_UNAVAILABLE,
+        f"{host}: {' '.join(output.split())[-600:] or 'it does not answer'}",
+        "machine-failed",
+    )

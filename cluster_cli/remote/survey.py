@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from clussvc.api.results.history import FindingRow
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate import candidates
 from clussvc.diagnostics.validate.network_paths import Networks, path_findings, paths_from
 from clussvc.diagnostics.validate.rows import finding_row, worst_first
@@ -50,7 +51,9 @@ def survey(
     hosts = list(filter(None, machines))
     port, token = given_port or str(DEFAULT_PORT), secrets.token_hex(16)
     if not 0 < len(hosts) <= NODES_MAX or not port.isdecimal() or not 0 < int(port) < 65_536:
-        raise CommandFailed(87, f"Name 1 to {NODES_MAX} machines, and a port from 1 to 65535.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"Name 1 to {NODES_MAX} machines, and a port from 1 to 65535.", "bad-argument"
+        )
     with ThreadPoolExecutor(len(hosts)) as pool, contextlib.ExitStack() as stack:
         channels = [stack.enter_context(ssh.open_survey(host)) for host in hosts]
         replies = list(
@@ -59,7 +62,9 @@ def survey(
         if len({each["name"].casefold() for each in replies}) < len(hosts):
             names = ", ".join(each["name"] for each in replies)
             raise CommandFailed(
-                87, f"The machines have the host names {names}; each needs a distinct name.", "bad-argument"
+                Win32.INVALID_PARAMETER,
+                f"The machines have the host names {names}; each needs a distinct name.",
+                "bad-argument",
             )
         facts = {each["name"]: each for each in replies}
         queries, networks = dict(zip(facts, channels, strict=True)), candidates.common_networks(facts, subnets)

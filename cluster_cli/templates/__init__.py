@@ -24,6 +24,7 @@ from typing import Any, Final, TypeVar
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.dependency_expression import format_expression
 from clussvc.model.resources.resource_type import RESET_CONNECTIONS
@@ -161,7 +162,7 @@ class Template:
             problem = f"the group {name!r} does not exist yet. To create it too, give {values}"
             if creates:
                 problem = f"the group {name!r} exists already. To use it, leave out {values}"
-            raise CommandFailed(87, f"Template {self.name}: {problem}.", "bad-argument")
+            raise CommandFailed(Win32.INVALID_PARAMETER, f"Template {self.name}: {problem}.", "bad-argument")
 
     def _expanded(self, part: TemplateResource, known: Mapping[str, str]) -> Iterator[_Planned]:
         """Yield the resources to create from one entry: none, one, or a numbered one for each of several addresses."""
@@ -192,7 +193,9 @@ class Template:
         for value in unused.values():
             remedy = "Add name=, or give" if value == "address" and "name" in self.values else "Give"
             problem = f"{value}= has several addresses, but no resource of the group depends on them"
-            raise CommandFailed(87, f"Template {self.name}: {problem}. {remedy} only one.", "bad-argument")
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER, f"Template {self.name}: {problem}. {remedy} only one.", "bad-argument"
+            )
         return links
 
     def _with_mirror_as_disk(self, given: Mapping[str, str]) -> Mapping[str, str]:
@@ -200,9 +203,13 @@ class Template:
         if "mirror_network" not in self.values:
             return given
         if given.get("mirror") and given.get("disk"):
-            raise CommandFailed(87, f"Template {self.name}: give either disk or mirror, not both.", "bad-argument")
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER, f"Template {self.name}: give either disk or mirror, not both.", "bad-argument"
+            )
         if given.get("mirror_network") and not given.get("mirror"):
-            raise CommandFailed(87, f"Template {self.name}: mirror_network needs mirror=DEVICE.", "bad-argument")
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER, f"Template {self.name}: mirror_network needs mirror=DEVICE.", "bad-argument"
+            )
         return {**given, "disk": given["mirror"]} if given.get("mirror") else given
 
     def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
@@ -230,7 +237,9 @@ class Template:
         if problems:
             names_are_right = given.keys() <= self.values.keys() <= known.keys()
             takes = "" if names_are_right else f" Its values are: {', '.join(self.values)}."
-            raise CommandFailed(87, f"Template {self.name}: {'; '.join(problems)}.{takes}", "bad-argument")
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER, f"Template {self.name}: {'; '.join(problems)}.{takes}", "bad-argument"
+            )
         return known
 
 
@@ -243,7 +252,7 @@ def find(name: str) -> Template:
     if name.casefold() not in paths:
         listed = ", ".join(paths) + "".join(f". {fault}" for fault in _package_faults())
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             f"There is no template {name!r}; the templates are: {listed}. You can add your own in {ADDED}.",
             "no-template",
         )
@@ -274,7 +283,7 @@ def check_directory(directory: Path) -> None:
     for path in sorted(directory.glob("*.toml")):
         used = paths[path.stem.casefold()]
         if used.parent not in (directory, ADDED):
-            raise CommandFailed(1, f"The template {path} is hidden by {used}.", "bad-template")
+            raise CommandFailed(Win32.INVALID_FUNCTION, f"The template {path} is hidden by {used}.", "bad-template")
         _read(path)
 
 
@@ -309,9 +318,13 @@ def _read(path: Path) -> Template:
         )
         _check(template)
     except KeyError as error:
-        raise CommandFailed(1, f"The template {path} is missing the key {error}.", "bad-template") from error
+        raise CommandFailed(
+            Win32.INVALID_FUNCTION, f"The template {path} is missing the key {error}.", "bad-template"
+        ) from error
     except (OSError, ValueError, TypeError, AttributeError) as error:
-        raise CommandFailed(1, f"The template {path} cannot be used: {error}.", "bad-template") from error
+        raise CommandFailed(
+            Win32.INVALID_FUNCTION, f"The template {path} cannot be used: {error}.", "bad-template"
+        ) from error
     return template
 
 

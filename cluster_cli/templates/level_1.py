@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.compat.win32 import Win32
 from cluster_cli.session import CommandFailed
 
 
@@ -15,7 +16,11 @@ def refuse_subnets(changes: Sequence[Change]) -> None:
     none = any(change.is_a(api.resource.create) and change.argument("type") == "Node Address" for change in changes)
     if several or none:
         problem = f"A group with {'several addresses' if several else 'no address'} needs functional level 2."
-        raise CommandFailed(87, f"{problem} Give one address, or first run 'cluster upgrade finish'.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"{problem} Give one address, or first run 'cluster upgrade finish'.",
+            "bad-argument",
+        )
 
 
 def without_log_file(change: Change) -> Change:

@@ -8,6 +8,7 @@ from typing import Final
 
 from clussvc.admin.checks.type_values import changed_resources
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from clussvc.constraints.capacity import Usage
 from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
 from clussvc.constraints.feasibility import infeasibility, unlimited_uses
@@ -97,5 +98,7 @@ def busy_provider_refusal(config: Config, group: Group, view: Callable[[], LiveV
         problems = (one for one in view().type_problems if one.code == UNFINISHED and one.group in groups)
         if problem := next(problems, None):
             message = f"Group {group.name!r} depends on {provider.name!r}, and would start it, but {problem.summary}"
-            return Report.of(problem.code, 5023, "{message}; finish or revert that first.", message=message)
+            return Report.of(
+                problem.code, Win32.INVALID_STATE, "{message}; finish or revert that first.", message=message
+            )
     return None

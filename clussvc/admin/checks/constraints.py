@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from clussvc.compat.win32 import Win32
 from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import all_firm_providers, colocated_dependents, is_wanted, named
 from clussvc.global_update.checks.eligibility import check_can_own
@@ -47,7 +48,7 @@ def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report 
         reasons=Listed(map(str, dict.fromkeys(reasons)), "; "),
         remedy=remedy,
     )
-    return Report(code="constraint-not-met", status=5071, message=message)
+    return Report(code="constraint-not-met", status=Win32.NODE_CANT_HOST_RESOURCE, message=message)
 
 
 def _no_successor(config: Config, group: Group) -> Report | None:

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.global_update import updates
 from clussvc.global_update.apply.operations import lock_refusal
 from clussvc.global_update.updates import DeleteGroup, DeleteResource, SetClusterProperties, Update, flattened
@@ -57,7 +58,7 @@ def deployment_refusal(config: Config, update: Update, own_operation: int) -> Re
     operation, lock = holder
     return Report.of(
         "operation-conflict",
-        170,
+        Win32.BUSY,
         "The configuration of {lock} is locked by operation {number} ({description}), started by {author}. Wait for "
         "it, or cancel it with '{cancel}'. Nothing was changed.",
         lock=lock.title,

@@ -9,6 +9,7 @@ from typing import Final
 
 from clussvc import codec
 from clussvc.compat.answers import lacks_topic
+from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import instances_or_self, is_wanted
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import config_after
@@ -32,7 +33,7 @@ REQUEST_BYTES_MAX: Final = 1 << 20
 TIMEOUT_S: Final = 20.0
 """No further request is sent after this time, so that the client gets its answer."""
 SHOWN_MAX: Final = 5
-_STATUS_ALREADY_RUNNING: Final = 1056
+_STATUS_ALREADY_RUNNING: Final = Win32.SERVICE_ALREADY_RUNNING
 """ERROR_SERVICE_ALREADY_RUNNING."""
 
 NodeWarnings = dict[tuple[str, str], list[str]]

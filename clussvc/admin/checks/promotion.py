@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.updates import Batch, ForcePrimary, MoveGroup, Update
@@ -80,7 +81,7 @@ def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool =
                 node=config.node_name(node),
                 reason=reason,
             )
-            return Report(code="not-a-candidate", status=5071, message=message)
+            return Report(code="not-a-candidate", status=Win32.NODE_CANT_HOST_RESOURCE, message=message)
     return None
 
 

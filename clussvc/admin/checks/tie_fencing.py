@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from clussvc.compat.reasons import split_tie
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.rules.two_nodes import lost_peer, survivor_advice
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.reports import Report, bad_property
@@ -41,7 +42,7 @@ def survivor_refusal(config: Config, view: LiveView, node: Node, *, confirming: 
     advice = "" if split_tie(view.tie)[1] else f" {survivor_advice(config, view, peer)}"
     return Report.of(
         "no-quorum",
-        5050,
+        Win32.NODE_DOWN,
         "Nothing was changed. {name} has no quorum; {cause}.{advice}",
         name=name,
         cause=cause,

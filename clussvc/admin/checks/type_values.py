@@ -18,6 +18,7 @@ from clussvc.admin.checks.change_effects import effect_notes, needs_restart
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import has_commas, how_to_quote
 from clussvc.admin.many import DryRun
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import CreateResource, SetResourceProperties, Update, flattened
@@ -39,7 +40,7 @@ from clussvc.resource_manager.hooks.results import Verdict
 from clussvc.resource_manager.known_types import check_private, find_type, has_capability, type_of
 from clussvc.resource_manager.probe_ports import probe_port_notes
 
-_STATUS_IN_USE: Final = 5057
+_STATUS_IN_USE: Final = Win32.IPADDR_IN_USE
 """ERROR_CLUSTER_IPADDR_IN_USE."""
 
 Changes = Mapping[str, PropertyValue | None]

@@ -55,6 +55,7 @@ from clussvc.api.requests import Change, ChangeType, Declaration, Plain, QueryTy
 from clussvc.api.support.signatures import argument_types
 from clussvc.api.support.sizes import check_arguments, check_request, is_long_poll
 from clussvc.codec import from_plain, to_plain
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.switchovers import switchover_notes
 from clussvc.global_update import updates
 from clussvc.global_update.apply.credentials.certificates import is_revoked
@@ -99,7 +100,7 @@ _BATCH_METHODS: Final = ("change_many", "apply", "undo")
 
 _NOT_FOR_TOKENS: Final = Report(
     code="access-denied",
-    status=5,
+    status=Win32.ACCESS_DENIED,
     message="An API token cannot obtain other credentials or a backup. Use a certificate, or work on a node.",
 )
 
@@ -223,7 +224,7 @@ def _attempt(
         # A bug. Log the traceback, and tell the client only where to find it.
         log.exception("admin.defect in %s", declared.name)
         message = f"An internal error occurred in {declared.name}; see the service log for details."
-        return {"report": Report(code="internal-error", status=1, message=message).to_plain()}
+        return {"report": Report(code="internal-error", status=Win32.INVALID_FUNCTION, message=message).to_plain()}
 
 
 def _from_client(
@@ -252,7 +253,7 @@ def _require_uploader(handler: Handler) -> None:
     if handler.caller.role is not None and handler.caller.role < Role.ADMINISTRATOR:
         template = "A request of more than {limit} MiB needs the role administrator. Split it, or use that role."
         message = Message(template, limit=MESSAGE_BYTES_MAX >> 20)
-        raise Refused(Report(code="access-denied", status=5, message=message))
+        raise Refused(Report(code="access-denied", status=Win32.ACCESS_DENIED, message=message))
     handler.require(Role.ADMINISTRATOR)
 
 
@@ -361,9 +362,9 @@ class Handler:
                 who=self.caller.who,
                 command=Suggestion("certificate create"),
             )
-            raise Refused(Report(code="access-denied", status=5, message=message))
+            raise Refused(Report(code="access-denied", status=Win32.ACCESS_DENIED, message=message))
         if self.caller.session and self.caller.role is None:
-            raise Refused(Report(code="session-ended", status=5, message="Your session has ended."))
+            raise Refused(Report(code="session-ended", status=Win32.ACCESS_DENIED, message="Your session has ended."))
         if self.caller.role is None or self.caller.role < role:
             credential = "token" if self.caller.token else "certificate"
             raise Refused(reports.access_denied(self.caller.who, role.word, credential))
@@ -387,7 +388,7 @@ class Handler:
         address, what = self.caller.address, f"the expired token {token.name}" if token else "an unknown token"
         event = f"A request from {address} with {what} was refused."
         self.access.audit("token_refused", event, Author(place=address), warning=True)
-        raise Refused(Report(code="access-denied", status=5, message=message))
+        raise Refused(Report(code="access-denied", status=Win32.ACCESS_DENIED, message=message))
 
     def _has_expired(self, ends_ms: int, nodes: int) -> bool:
         if all(clock_ms <= ends_ms for clock_ms in self.access.clocks_ms(CLOCKS_AGE_MS)):
@@ -404,7 +405,7 @@ class Handler:
                 date=stamp(ends_ms)[:10],
                 command=Suggestion("certificate create"),
             )
-            raise Refused(Report(code="access-denied", status=5, message=message))
+            raise Refused(Report(code="access-denied", status=Win32.ACCESS_DENIED, message=message))
 
     def require_quorum_if_remote(self, what: str) -> None:
         """Refuse to hand out keys or an identity to another machine unless this node knows every revocation."""

@@ -25,6 +25,7 @@ from clussvc.admin.roles import Caller, Role
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.api.requests import Change, Plain, encoded, plain
 from clussvc.api.support import json_steps
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.audit_trail import value_changes
 from clussvc.global_update.undo_marks import undo_cause
 from clussvc.global_update.updates import AssignGroup, RecordUndo, Update
@@ -48,7 +49,7 @@ _NO_SUCH_EVENT: Final = (
 )
 _CHANGED: Final = Report(
     code="configuration-changed",
-    status=5023,
+    status=Win32.INVALID_STATE,
     message="The configuration has changed since the difference was shown; nothing was done. Review the difference "
     "again.",
 )

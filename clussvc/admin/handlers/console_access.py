@@ -11,6 +11,7 @@ from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import WHO_LENGTH_MAX, BadArgument, Handler, Refused, answers
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Plain
+from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Suggestion
 from clussvc.model.records import Author
 from clussvc.model.reports import Report
@@ -18,7 +19,9 @@ from clussvc.model.reports import Report
 if TYPE_CHECKING:
     from clussvc.api.results.upkeep import SessionRow, Sessions, SignedIn
 
-_USED_LINK: Final = Report(code="access-denied", status=5, message="This link has expired or was already used.")
+_USED_LINK: Final = Report(
+    code="access-denied", status=Win32.ACCESS_DENIED, message="This link has expired or was already used."
+)
 
 
 class ConsoleAccess(Handler):
@@ -95,7 +98,11 @@ class ConsoleAccess(Handler):
     def _require_console(self) -> None:
         if not self.caller.local:
             raise Refused(
-                Report(code="access-denied", status=5, message="Only the console of this node may call this.")
+                Report(
+                    code="access-denied",
+                    status=Win32.ACCESS_DENIED,
+                    message="Only the console of this node may call this.",
+                )
             )
 
     def _refused_sign_in(self, what: str, address: str) -> None:

@@ -26,6 +26,7 @@ from clussvc.admin.views import dto, instances
 from clussvc.admin.views.health import assess, assess_with_history
 from clussvc.api.requests import encoded
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.diagnostics.explain.placement import explain_group
 from clussvc.diagnostics.observed import is_current, observed
@@ -203,7 +204,7 @@ class GroupHandler(Handler):
                 other=other,
                 known=known,
             )
-            raise Refused(Report(code="dependency-not-found", status=5002, message=message))
+            raise Refused(Report(code="dependency-not-found", status=Win32.DEPENDENCY_NOT_FOUND, message=message))
         present = {kind: names for kind in KINDS if other in (names := getattr(group, kind.field))}
         return _set_providers(
             group, {kind: tuple(each for each in names if each != other) for kind, names in present.items()}
@@ -219,7 +220,7 @@ class GroupHandler(Handler):
         moves = self._rebalancing()[:REBALANCE_MOVES_MAX]
         if targets != {row["group"]: row["target"] for row, _ in moves}:
             message = "The cluster has changed since the moves were planned, so nothing was moved. Repeat the command."
-            raise Refused(Report(code="plan-changed", status=5023, message=message))
+            raise Refused(Report(code="plan-changed", status=Win32.INVALID_STATE, message=message))
         return updates.Batch(updates=tuple(move for _, move in moves), whole=True)
 
     def _rebalancing(self) -> list[tuple[RebalanceMove, updates.MoveGroup]]:

@@ -15,6 +15,7 @@ from clussvc.admin.handlers.support.request_ids import find_request
 from clussvc.admin.redaction import redact_report
 from clussvc.admin.roles import Role
 from clussvc.api.requests import Plain
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.explain.rolling_upgrade import next_steps
 from clussvc.global_update.recent_requests import recent_refusal
 from clussvc.global_update.updates import (
@@ -129,7 +130,7 @@ class UpkeepHandler(ConsoleAccess):
         errors = self.access.send_test_notification(self.author)
         if not errors:
             message = "No notifications are configured; set NotifyMail, NotifyWebhook or NotifyProgram first."
-            raise Refused(Report(code="no-notifications", status=1168, message=message))
+            raise Refused(Report(code="no-notifications", status=Win32.NOT_FOUND, message=message))
         channels: list[Delivery] = [
             {"setting": hook, "delivered": not error, "error": error} for hook, error in errors.items()
         ]
@@ -202,4 +203,4 @@ def _rotation_incomplete(reason: str) -> Report:
     message = Message(
         "{reason}. The old keys are still accepted and the cluster keeps running; repeat the command.", reason=reason
     )
-    return Report(code="keys-not-exchanged", status=5037, message=message)
+    return Report(code="keys-not-exchanged", status=Win32.ALL_NODES_NOT_AVAILABLE, message=message)

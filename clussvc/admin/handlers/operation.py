@@ -23,6 +23,7 @@ from clussvc.admin.handlers.base import (
 )
 from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.api.requests import Plain, R, Start, StartType, plain
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.operations import operation_not_found
 from clussvc.global_update.updates import CancelOperation, StartOperation, Update
 from clussvc.model.config import Config
@@ -101,7 +102,9 @@ def start_method(declared: StartType[Any]) -> Exposed:
         operation = _started_by(handler, request)
         if operation is not None:
             return operation_row(operation)
-        forgotten = Report.of("operation-not-found", 1168, "The operation of this request is no longer kept.")
+        forgotten = Report.of(
+            "operation-not-found", Win32.NOT_FOUND, "The operation of this request is no longer kept."
+        )
         raise Refused(refusal or handler.config.recent.get(request) or forgotten)
 
     return starts(declared)(start)

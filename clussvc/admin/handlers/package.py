@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.requests import Plain
 from clussvc.compat.jobs import JOB_TOPICS
+from clussvc.compat.win32 import Win32
 from clussvc.model.messages import Message
 from clussvc.model.reports import Report
 
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 JOB_TOPIC: Final = "job"
-_STATUS_NODE_UNREACHABLE: Final = 5051
 
 
 class PackageHandler(Handler):
@@ -50,7 +50,7 @@ def ask_node(handler: Handler, node: str, question: Plain) -> Plain:
     if "silent" in answer:
         template = "{node} did not answer: {problem}. Repeat the command when the node is up."
         message = Message(template, node=node, problem=answer["silent"])
-        raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
+        raise Refused(Report(code="node-unreachable", status=Win32.NODE_UNREACHABLE, message=message))
     return dict(answer)
 
 

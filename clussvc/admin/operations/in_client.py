@@ -14,6 +14,7 @@ from typing import Any, Final, cast
 
 from clussvc.admin.client import UNREACHABLE, ClusterClient, CommandRefused
 from clussvc.api.requests import Change, Query, R
+from clussvc.compat.win32 import Win32
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.operations import Operation, Progress
@@ -60,7 +61,7 @@ class ClientConnection:
                 failed = Failed(_STATUS_OF_ERROR.get(error.code, 1), error.message, error.code)
             except AttributeError:
                 message = f"The answering node runs an earlier release, which lacks {request.object}.{request.method}."
-                failed = Failed(50, message, "not-supported")
+                failed = Failed(Win32.NOT_SUPPORTED, message, "not-supported")
             else:
                 self._lost_s = None
                 return result

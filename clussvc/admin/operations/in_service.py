@@ -12,6 +12,7 @@ from clussvc import api
 from clussvc.admin.admission import LARGE_WORK
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.api.requests import Change, Query, R, StartType, plain
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.operations import lock_refusal
 from clussvc.global_update.updates import Batch, SaveOperation, Update
 from clussvc.model.errors import ClusterError
@@ -128,7 +129,7 @@ class ServiceDriver(HandlerConnection):
             try:
                 guard.call(manifest, action)
             except ClusterError as error:
-                raise Failed(1, error.message, error.code) from error
+                raise Failed(Win32.INVALID_FUNCTION, error.message, error.code) from error
 
         if len(self._operation.packed_arguments) > _LARGE_PACKED_BYTES:
             LARGE_WORK.add(self)

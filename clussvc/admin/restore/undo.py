@@ -17,6 +17,7 @@ from clussvc.admin.document.references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.codec import to_plain
 from clussvc.compat.events import UNDO_CAUSE, undone_change
+from clussvc.compat.win32 import Win32
 from clussvc.constraints.dependencies import KINDS
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
 from clussvc.global_update.object_values import (
@@ -58,7 +59,7 @@ class CannotUndo(Exception):
             more=more,
         )
         super().__init__(message)
-        self.report = Report(code=code, status=5023, message=message)
+        self.report = Report(code=code, status=Win32.INVALID_STATE, message=message)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -117,7 +118,7 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
     message = Message(
         "{problem} Nothing was changed. Give the number of an event; 'cluster events list' shows them.", problem=problem
     )
-    return Report(code="cannot-undo", status=5023, message=message)
+    return Report(code="cannot-undo", status=Win32.INVALID_STATE, message=message)
 
 
 def state_without(

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc.api.requests import Plain, encoded, plain
 from clussvc.compat.events import undone_change
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.observed import node_state
 from clussvc.diagnostics.rules.link_problems import is_excluded
 from clussvc.diagnostics.rules.two_nodes import tie_warnings
@@ -54,7 +55,7 @@ if TYPE_CHECKING:
 
 def error_of(error: ClusterError) -> Plain:
     """Convert an external failure: status 1 (the function failed) with the error's own code."""
-    report = Report(code=error.code, status=1, message=error.message)
+    report = Report(code=error.code, status=Win32.INVALID_FUNCTION, message=error.message)
     return {**report.to_plain(), "retryable": error.retryable, "remote": error.remote}
 
 

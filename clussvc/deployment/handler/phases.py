@@ -15,6 +15,7 @@ from clussvc.admin.handlers.base import BadArgument, Handler, Refused, raise_if_
 from clussvc.admin.many import DryRun, WhatIfRun
 from clussvc.admin.redaction import redactor_of_call, texts_in
 from clussvc.api.requests import Change, encoded, plain
+from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.deployment.handler import comparison, omissions, revisions
 from clussvc.deployment.handler.preflight import preflight
@@ -174,4 +175,4 @@ def _as_refusal() -> Iterator[None]:
             raise
         raise BadArgument("This cannot be deployed: {problem}.", problem=comparison.TOO_LARGE) from error
     except NoSuchRevision as problem:
-        raise Refused(Report(code="revision-not-found", status=1168, message=str(problem))) from problem
+        raise Refused(Report(code="revision-not-found", status=Win32.NOT_FOUND, message=str(problem))) from problem

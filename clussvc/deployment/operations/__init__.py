@@ -14,6 +14,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Plain
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from clussvc.deployment.arguments import GroupPlan, Source
 from clussvc.model.suggestions import command
 from clussvc.operations import replicas, rollout, waits
@@ -65,7 +66,9 @@ def plan_rollback(
 
 def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_timeout_s: float | None) -> Plan:
     if not all(0 <= seconds <= SECONDS_MAX for seconds in (min_healthy_s or 0, ready_timeout_s or 0)):
-        raise Failed(87, f"The times of a deployment must be from 0 to {SECONDS_MAX} s.", "bad-argument")
+        raise Failed(
+            Win32.INVALID_PARAMETER, f"The times of a deployment must be from 0 to {SECONDS_MAX} s.", "bad-argument"
+        )
     comparison = cluster.call(api.deployment.compare(source))
     plans = [GroupPlan(**group) for group in comparison["groups"]]
     details = {"changed": bool(plans), "values": comparison["values"], "groups": comparison["groups"]}
@@ -82,7 +85,7 @@ def _plan(cluster: Planner, source: Source, min_healthy_s: float | None, ready_t
         # Monitors report only texts, some of which have this remedy already.
         remedy = " Fix that on the node, or remove the node from the possible owners."
         remedy = "" if "possible owners" in problems else remedy
-        raise Failed(2, f"{problems}{remedy} Nothing was changed.", "preflight-failed")
+        raise Failed(Win32.FILE_NOT_FOUND, f"{problems}{remedy} Nothing was changed.", "preflight-failed")
     steps: list[tuple[Action, Any]] = [(store_revision, None)]
     steps += [(start_groups, None)] if _to_start(plans) else []
     steps += [(replace_instances, name) for name in instances]
@@ -344,7 +347,9 @@ def _inverse(plan: GroupPlan) -> GroupPlan:
 
 def _require_files(run: Run, plan: GroupPlan, node: str) -> None:
     if problems := run.call(api.deployment.preflight(_REVERT, [plan], node))["problems"]:
-        raise Failed(2, f"The previous revision cannot start: {' '.join(problems)}", "preflight-failed")
+        raise Failed(
+            Win32.FILE_NOT_FOUND, f"The previous revision cannot start: {' '.join(problems)}", "preflight-failed"
+        )
 
 
 def _what_is_left(run: Run, plan: GroupPlan) -> str:

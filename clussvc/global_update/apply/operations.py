@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.rollouts import with_outcomes
 from clussvc.global_update.updates import CancelOperation, SaveOperation, StartOperation
@@ -24,7 +25,6 @@ from clussvc.model.operations import (
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 
-_INVALID_STATE = 5023
 _BUSY = 170
 
 
@@ -53,11 +53,11 @@ def save_operation(config: Config, update: SaveOperation, at_ms: int) -> Result:
     """Save the progress of the one runner that holds the current version."""
     before = find_operation(config.operations, update.number)
     if before is None or before.ended or before.version != update.version:
-        return Report.of(SUPERSEDED, _INVALID_STATE, "Operation {number} has moved on.", number=update.number)
+        return Report.of(SUPERSEDED, Win32.INVALID_STATE, "Operation {number} has moved on.", number=update.number)
     after = before.with_progress(update.progress, at_ms)
     if before.cancelled_by and after.remedy and not before.remedy:
         # The cancellation was accepted first, so the point of no return must not be passed.
-        return Report.of(CANCELLED, _INVALID_STATE, "Operation {number} was cancelled.", number=update.number)
+        return Report.of(CANCELLED, Win32.INVALID_STATE, "Operation {number} was cancelled.", number=update.number)
     if not after.ended:
         return Accepted(config=_with_operation(config, after))
     return Accepted(config=with_outcomes(_with_operation(config, after), after), records=_end_event(config, after))
@@ -74,7 +74,7 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
     if operation.ended:
         template = "Operation {number} has already ended; its status is {state}."
         return Report.of(
-            "operation-ended", _INVALID_STATE, template, number=update.number, state=operation.status.value
+            "operation-ended", Win32.INVALID_STATE, template, number=update.number, state=operation.status.value
         )
     if operation.progress.awaited and not operation.can_cancel:
         awaited = operation.progress.awaited
@@ -88,7 +88,7 @@ def cancel_operation(config: Config, update: CancelOperation) -> Result:
             "Operation {number} can no longer be cancelled: it is past its point of no return, or already "
             "ending. Wait for it."
         )
-        return Report.of("cannot-cancel", _INVALID_STATE, template, number=update.number)
+        return Report.of("cannot-cancel", Win32.INVALID_STATE, template, number=update.number)
     records = _event(config, operation, "cancelling", "is being cancelled.")
     return Accepted(config=_with_operation(config, replace(operation, cancelled_by=update.who)), records=records)
 
@@ -115,9 +115,9 @@ def operation_not_found(config: Config, number: int) -> Report:
     """No operation has that number."""
     if not any(0 < number < operation.number for operation in config.operations):
         template = "There is no operation {number}. List the operations with 'cluster operation list'."
-        return Report.of("operation-not-found", 1168, template, number=number)
+        return Report.of("operation-not-found", Win32.NOT_FOUND, template, number=number)
     template = "There is no operation {number}. Only the latest {kept} finished operations are kept."
-    return Report.of("operation-not-found", 1168, template, number=number, kept=FINISHED_KEPT)
+    return Report.of("operation-not-found", Win32.NOT_FOUND, template, number=number, kept=FINISHED_KEPT)
 
 
 def _with_operation(config: Config, changed: Operation) -> Config:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.checks.prerequisites import check_prerequisites
 from clussvc.global_update.refusals import instance_required
 from clussvc.global_update.result import Accepted, Result, event_records, find_group, find_resource, with_resources
@@ -49,7 +50,7 @@ def _check_running(config: Config, group: Group, wanted: list[Resource], subject
         message = Message(
             "{subject} is offline, so there is nothing to restart; bring it online instead.", subject=subject
         )
-        return Report(code="not-running", status=5004, message=message)
+        return Report(code="not-running", status=Win32.RESOURCE_NOT_ONLINE, message=message)
     if group.move is not None or group.failover is not None:
         return group_is_moving(group.name, "")
     return None

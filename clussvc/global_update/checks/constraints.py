@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from clussvc.compat.win32 import Win32
 from clussvc.constraints.capacity import amounts_problem
 from clussvc.constraints.conditions import condition_problem
 from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, FOLLOWS, KINDS, dependents, named
@@ -14,7 +15,7 @@ from clussvc.model.ids import GroupId
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report, bad_property
 
-_STATUS_CIRCULAR = 1059
+_STATUS_CIRCULAR = Win32.CIRCULAR_DEPENDENCY
 """ERROR_CIRCULAR_DEPENDENCY."""
 
 
@@ -89,7 +90,7 @@ def _check_graph(config: Config, group: Group) -> Report | None:
             group=group.name,
             limit=CHAIN_LENGTH_MAX,
         )
-        return Report(code="limit-reached", status=87, message=message)
+        return Report(code="limit-reached", status=Win32.INVALID_PARAMETER, message=message)
     return None
 
 
@@ -115,4 +116,4 @@ def check_not_referenced(config: Config, group: Group) -> Report | None:
         group=group.name,
         places=Listed(places[:8]),
     )
-    return Report(code="dependents-exist", status=5001, message=message)
+    return Report(code="dependents-exist", status=Win32.DEPENDENT_RESOURCE_EXISTS, message=message)

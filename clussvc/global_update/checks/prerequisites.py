@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.checks.claims import check_ports
 from clussvc.global_update.instances import primary_resources_of
 from clussvc.model.config import Config, Resource
@@ -21,7 +22,7 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
             message = Message(
                 'Resource {name!r} is disabled. Enable it first: cluster resource enable "{name}"', name=name
             )
-            return Report(code="resource-disabled", status=5023, message=message)
+            return Report(code="resource-disabled", status=Win32.INVALID_STATE, message=message)
         info = find_type(config, resource.type)
         if info is None:
             return type_not_found(resource.type, type_names(config))

@@ -12,6 +12,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome, WaitState
@@ -20,7 +21,6 @@ from clussvc.operations.run import Run
 
 SETTLE_S: Final = 300.0
 """How long the clean-up waits for starts that have not begun, before it withdraws them."""
-INVALID_STATE: Final = 5023
 _PROPERTY: Final = "AdoptRunning"
 _UNFENCED: Final = (
     "Warning: a failover does not wait for fencing, and clussvc cannot kill a daemon that it did not start. One that "
@@ -34,18 +34,22 @@ Row = Mapping[str, Any]
 def plan(cluster: Planner, groups: list[str] | None = None, step_limit_s: float | None = 300) -> Plan:
     """Probe all nodes. A preview is not refused because of Pacemaker or maintenance mode: it has the ``obstacle``."""
     if step_limit_s is not None and not step_limit_s > 0:
-        raise Failed(87, "Adoption has several steps and must wait for them; allow it time.", "bad-argument")
+        raise Failed(
+            Win32.INVALID_PARAMETER, "Adoption has several steps and must wait for them; allow it time.", "bad-argument"
+        )
     if cluster.call(api.cluster.version()).get("level", 0) < 2:
-        raise Failed(50, "Adoption needs functional level 2; run 'cluster upgrade finish'.", "not-supported")
+        raise Failed(
+            Win32.NOT_SUPPORTED, "Adoption needs functional level 2; run 'cluster upgrade finish'.", "not-supported"
+        )
     probed = cluster.call(api.insight.adoption(groups or []))
     running = probed["groups"]
     for group in running:
         cluster.lock("group", group["name"])
     obstacle = _obstacle(probed)
     if probed["problems"]:
-        raise Failed(INVALID_STATE, "\n".join([*probed["problems"], "Nothing was changed."]), "cannot-adopt")
+        raise Failed(Win32.INVALID_STATE, "\n".join([*probed["problems"], "Nothing was changed."]), "cannot-adopt")
     if obstacle and not cluster.is_preview:
-        raise Failed(INVALID_STATE, f"{obstacle} Nothing was changed.", "cannot-adopt")
+        raise Failed(Win32.INVALID_STATE, f"{obstacle} Nothing was changed.", "cannot-adopt")
     moves = {name: node for group in running for name, node in group["moves"].items()}
     state = {
         "resources": [name for group in running for name in group["resources"]],

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change, Query
+from clussvc.compat.win32 import Win32
 from clussvc.model.operations import CANCELLED, WHOLE_CLUSTER
 from clussvc.operations.cluster import Failed
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
@@ -23,8 +24,6 @@ INSTANCES_STOP_S: Final = 300.0
 PLACEMENT_S: Final = 5.0
 """How long a move of resources waits for a new group to get its owner."""
 RETRY_S: Final = 0.2
-GROUP_NOT_READY: Final = 5016
-INVALID_STATE: Final = 5023
 
 
 def plan_apply(
@@ -48,7 +47,7 @@ def _plan(cluster: Planner, description: str, step: tuple[Action, Any], compare:
     difference = cluster.call(compare)
     if difference["digest"] != digest:
         message = "The configuration has changed since the difference was shown; nothing was done. Review it again."
-        raise Failed(INVALID_STATE, message, "configuration-changed")
+        raise Failed(Win32.INVALID_STATE, message, "configuration-changed")
     state = {"steps": difference["steps"], "made": 0, "finished": not difference["changed"]}
     return Plan(description=description, steps=[step], state=state)
 
@@ -73,7 +72,7 @@ def _make_steps(run: Run, compare: Query[Any], step: Callable[[str], Change]) ->
         while not run.state["finished"]:
             if run.state["made"] >= STEPS_MAX:
                 message = "The configuration keeps changing while it is applied."
-                raise Failed(INVALID_STATE, message, "configuration-changed")
+                raise Failed(Win32.INVALID_STATE, message, "configuration-changed")
             _make_step(run, compare, step)
     except Failed as failed:
         if not run.state["made"]:
@@ -104,7 +103,7 @@ def _make_step(run: Run, compare: Query[Any], step: Callable[[str], Change]) -> 
 
 def _retry_limit_s(refusal: Failed) -> float:
     """Return how long to retry a refused step that is waiting for the effect of the previous one."""
-    if refusal.status != GROUP_NOT_READY:
+    if refusal.status != Win32.HOST_NODE_NOT_GROUP_OWNER:
         return 0.0
     # Release 0.3.0 does not name the refused change.
     return INSTANCES_STOP_S if refusal.report.fields.get("change") in (None, "Group.delete") else PLACEMENT_S

@@ -13,6 +13,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.owners import Owner
+from clussvc.compat.win32 import Win32
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.operations import replicas, rollout, waits
 from clussvc.operations.cluster import Failed, Outcome
@@ -42,10 +43,10 @@ def plan_resource(cluster: Planner, name: str, step_limit_s: float | None = 300)
 
 def _plan(cluster: Planner, kind: str, name: str, step_limit_s: float | None) -> Plan:
     if step_limit_s is not None and not step_limit_s >= 0:
-        raise Failed(87, "The limit of a step must be 0 s or more.", "bad-argument")
+        raise Failed(Win32.INVALID_PARAMETER, "The limit of a step must be 0 s or more.", "bad-argument")
     if cluster.call(api.cluster.version()).get("level_max", 0) < 2:
         message = "The answering node runs an earlier release, which cannot restart; stop and start it instead."
-        raise Failed(50, message, "not-supported")
+        raise Failed(Win32.NOT_SUPPORTED, message, "not-supported")
     row = cluster.call(Owner.of(kind, name).status())[0]
     name, group = row["name"], row["name" if kind == "group" else "group"]
     cluster.lock("group", waits.rows_of(cluster, [group])[0]["instance_of"] or group)
@@ -67,7 +68,9 @@ def _plan_instances(cluster: Planner, kind: str, row: Row, parent: str, instance
         names = {member["group"]: member["name"] for member in row["instances"] or [row] if member["persistent"]}
     instances = [instance for instance in instances if instance["group"] in names]
     if not instances:
-        raise Failed(5004, f"Resource '{row['name']}' is offline; bring it online instead.", "not-running")
+        raise Failed(
+            Win32.RESOURCE_NOT_ONLINE, f"Resource '{row['name']}' is offline; bring it online instead.", "not-running"
+        )
     joint = [restart for instance in instances for restart in instance.get("together", ())]
     joint = [restart for restart in joint if kind == "group" or restart["resources"].keys() & names.values()]
     steps: list[tuple[Action, Any]] = []
@@ -128,7 +131,7 @@ def _plan_together(cluster: Planner, joint: Sequence[Row]) -> dict[str, Any]:
         cluster.lock("group", row["instance_of"] or row["name"])
     for restart in joint:
         if restart["obstacle"]:
-            raise Failed(87, f"{restart['obstacle']} Nothing was restarted.", "restart-stopped")
+            raise Failed(Win32.INVALID_PARAMETER, f"{restart['obstacle']} Nothing was restarted.", "restart-stopped")
     changed = ", ".join(dict.fromkeys(name for restart in joint for name in restart["properties"]))
     announcement = (
         f"All hosts must agree on {changed}, so these restart together, without draining: {', '.join(groups)}. "

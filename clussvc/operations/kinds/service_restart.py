@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.kind import Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
@@ -22,7 +23,6 @@ REQUEST_EXPIRY_S: Final = 3.0
 """How long a node may still act on the last request to restart."""
 RETURN_S: Final = 12.0
 """A node that is away for longer has lost even the long lease."""
-INVALID_STATE: Final = 5023
 _NO_PROCESS: Final = "-"
 """An id that no process has, so that the node neither restarts nor checks whether it could."""
 
@@ -31,7 +31,7 @@ def plan(cluster: Planner, name: str) -> Plan:
     """Check that the node can restart in place."""
     if "level" not in cluster.call(api.cluster.version()):
         message = "The answering node runs an earlier release, which does not support this command."
-        raise Failed(50, message, "not-supported")
+        raise Failed(Win32.NOT_SUPPORTED, message, "not-supported")
     node = cluster.call(api.node.status(name))[0]["name"]
     cluster.lock("node", node)
     cluster.lock("setting", "timing")
@@ -69,11 +69,11 @@ def restart_service(run: Run, node: str) -> None:
     state, reason = run.wait(poll, TIMEOUT_S)
     if state is not WaitState.DONE:
         message = f"The restart of {node} timed out after {TIMEOUT_S:.0f} s: {reason.rstrip('.')}."
-        raise Failed(1460, message, "not-restarted")
+        raise Failed(Win32.TIMEOUT, message, "not-restarted")
     run.save(may_be_away=False)
     if reply["incarnation"] != before["incarnation"]:
         message = f"The lease of {node} expired before its service was back, so its groups were interrupted."
-        raise Failed(5038, message, "restart-too-slow")
+        raise Failed(Win32.RESOURCE_FAILED, message, "restart-too-slow")
 
 
 def restore_lease(run: Run) -> None:
@@ -113,7 +113,9 @@ def _is_member(reply: Mapping[str, Any]) -> bool:
 def _require_ready(cluster: Cluster, node: str) -> Mapping[str, Any]:
     reply = _request_restart(cluster, node, "")
     if "silent" in reply or not reply["incarnation"]:
-        raise Failed(INVALID_STATE, f"{node} cannot restart: {reply.get('silent', 'it is not up')}.", "node-is-down")
+        raise Failed(
+            Win32.INVALID_STATE, f"{node} cannot restart: {reply.get('silent', 'it is not up')}.", "node-is-down"
+        )
     return reply
 
 
@@ -122,7 +124,7 @@ def _request_restart(cluster: Cluster, node: str, process: str) -> dict[str, Any
     if reply.get("never"):
         problem = f"The resources of {node} cannot keep running during a restart: {reply['never']}."
         remedy = f"Use 'cluster node drain {node} --wait', and then 'systemctl restart clussvc' there."
-        raise Failed(INVALID_STATE, f"{problem}\n{remedy}", "not-in-place")
+        raise Failed(Win32.INVALID_STATE, f"{problem}\n{remedy}", "not-in-place")
     return reply
 
 

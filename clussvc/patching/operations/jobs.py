@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.model.user_input import units
 from clussvc.operations.cluster import Failed
 from clussvc.operations.run import Run
@@ -14,8 +15,6 @@ if TYPE_CHECKING:
     from clussvc.patching.results import PatchJob
 
 POLL_INTERVAL_S: Final = 0.5
-STATUS_FAILED: Final = 1603
-STATUS_TIMEOUT: Final = 1460
 LAST_OUTPUT_LENGTH: Final = 300
 _FAILED_PACKAGES: Final = ("Errors were encountered while processing:", "Failed:")
 _TITLES: Final = {
@@ -51,7 +50,7 @@ def run_job(run: Run, node: str, action: str) -> PatchJob:
     if is_harmless:
         run.save(job="")
     problem = job.get("error") or ("the machine rebooted" if job["rebooted"] else "its process was killed")
-    raise _failure(run, job, f"The {_TITLES[action]} failed on {node}: {problem}.", STATUS_FAILED)
+    raise _failure(run, job, f"The {_TITLES[action]} failed on {node}: {problem}.", Win32.INSTALL_FAILURE)
 
 
 def _await_end(run: Run, node: str, action: str) -> PatchJob:
@@ -69,9 +68,7 @@ def _await_end(run: Run, node: str, action: str) -> PatchJob:
         if run.now_s() - answered_s >= limits["reboot_timeout_s"]:
             raise _overdue(run, node, action, job, limits["reboot_timeout_s"])
         if is_ending and not run.waits_for([node], limit_s):
-            raise Failed(
-                STATUS_TIMEOUT, f"The run stopped waiting for the {_TITLES[action]} on {node}.", "patch-failed"
-            )
+            raise Failed(Win32.TIMEOUT, f"The run stopped waiting for the {_TITLES[action]} on {node}.", "patch-failed")
         if not is_ending and job.get("progress"):
             run.progress(f"{node}: {job['progress']}")
         run.sleep(POLL_INTERVAL_S)
@@ -104,7 +101,7 @@ def _overdue(run: Run, node: str, action: str, job: PatchJob, limit_s: int) -> F
             problem += (
                 f" Inspect it there with 'systemctl status {job['unit']}'; 'systemctl kill {job['unit']}' ends it."
             )
-    return _failure(run, job, problem, STATUS_TIMEOUT)
+    return _failure(run, job, problem, Win32.TIMEOUT)
 
 
 def _ending_of(output: str) -> str:

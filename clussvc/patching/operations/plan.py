@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.model.operations import WHOLE_CLUSTER
 from clussvc.model.reports import needs_level
 from clussvc.operations.cluster import Cluster, Failed
@@ -16,8 +17,6 @@ from clussvc.patching.values.settings import PATCH_LEVEL
 
 if TYPE_CHECKING:
     from clussvc.patching.results import PatchLimits, PatchOutlook, PlannedNode
-
-INVALID_STATE: Final = 5023
 
 
 def plan_run(cluster: Planner, nodes: list[str] | None = None) -> Plan:
@@ -43,7 +42,7 @@ def _plan(cluster: Planner, settings: dict[str, str], nodes: list[str] | None, *
     judged = [row for row in rows if row["left_over"]] or rows
     risks = _risks(judged)
     if risks and not force and not cluster.is_preview:
-        raise Failed(INVALID_STATE, f"{' '.join(risks)} Nothing was changed.", "cannot-spare-node")
+        raise Failed(Win32.INVALID_STATE, f"{' '.join(risks)} Nothing was changed.", "cannot-spare-node")
     order = [row["node"] for row in rows]
     accepted = {steps.key_of(obstacle) for row in judged for obstacle in row["obstacles"]} if force else set()
     trials = {"patched": {}, "excused": outlook["not_online"], "retry": outlook["failed_before"]}
@@ -62,7 +61,7 @@ def plan_scheduled(cluster: Planner, start_ms: int, end_ms: int, missed: str = "
     require_level(cluster)
     window = cluster.call(api.patch.status())["due_window"]
     if window is None or (window["start_ms"], window["end_ms"]) != (start_ms, end_ms):
-        raise Failed(INVALID_STATE, "That window is not due, or has already had its run.", "window-not-due")
+        raise Failed(Win32.INVALID_STATE, "That window is not due, or has already had its run.", "window-not-due")
     if missed:
         problem = f"The patch window of {window['start']} was missed. {missed}"
         return Plan(description="scheduled patching", steps=[(steps.miss_window, problem)], state={"order": []})
@@ -82,12 +81,18 @@ def _require_able(row: PlannedNode, limits: PatchLimits, if_down: str) -> None:
     node, host = row["node"], row["host"]
     if "silent" in host or row["state"] not in ("Up", "Paused"):
         problem = f"{node} cannot be patched: {host.get('silent', 'it is not up')}."
-        raise Failed(INVALID_STATE, f"{problem} {if_down}", "node-is-down")
+        raise Failed(Win32.INVALID_STATE, f"{problem} {if_down}", "node-is-down")
     if host["unmanaged"] and not (limits["has_command"] and limits["reboot"] == "never"):
         problem = f"{node} refuses to run apt or dnf and to reboot, because {host['unmanaged']}."
-        raise Failed(50, f"{problem} It can only run your own --command, with --reboot never.", "not-supported")
+        raise Failed(
+            Win32.NOT_SUPPORTED, f"{problem} It can only run your own --command, with --reboot never.", "not-supported"
+        )
     if not host["manager"] and not limits["has_command"]:
-        raise Failed(50, f"{node} has neither apt nor dnf. Give the update command with --command.", "not-supported")
+        raise Failed(
+            Win32.NOT_SUPPORTED,
+            f"{node} has neither apt nor dnf. Give the update command with --command.",
+            "not-supported",
+        )
 
 
 def _risks(rows: Sequence[PlannedNode]) -> list[str]:

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.model.suggestions import command
 from clussvc.operations import waits
 from clussvc.operations.cluster import POLL_INTERVAL_S, Failed, WaitState
@@ -21,7 +22,6 @@ from clussvc.patching.operations.jobs import run_job
 if TYPE_CHECKING:
     from clussvc.patching.results import PatchNodeState, PatchObstacle
 
-INVALID_STATE: Final = 5023
 OBSTACLE_WAIT_S: Final = 60.0
 """How long an obstacle may take to go away, such as a replica that reconnects after a switchover."""
 OBSTACLE_POLL_S: Final = 2.0
@@ -140,7 +140,7 @@ def confirm_groups(run: Run, _parameter: None) -> None:
 
 def miss_window(_run: Run, problem: str) -> None:
     """Fail, so that status, the report and the event history show the missed window."""
-    raise Failed(INVALID_STATE, problem, "window-missed")
+    raise Failed(Win32.INVALID_STATE, problem, "window-missed")
 
 
 OF_EACH_NODE: Final = (check_node, drain_node, update_node, reboot_node, resume_node)
@@ -202,7 +202,7 @@ def _note_reboot(run: Run, node: str, reason: str) -> None:
 def _require_open_window(run: Run, node: str) -> PatchNodeState:
     present = _state(run, node)
     if present["at_ms"] >= run.arguments.get("end_ms", present["at_ms"] + 1):
-        raise Failed(INVALID_STATE, f"The patch window ended before the turn of {node}.", "window-ended")
+        raise Failed(Win32.INVALID_STATE, f"The patch window ended before the turn of {node}.", "window-ended")
     return present
 
 
@@ -215,7 +215,9 @@ def _require_spare(run: Run, node: str, *, reboots: bool) -> None:
     until_s = run.now_s() + min(OBSTACLE_WAIT_S, run.state["limits"]["health_timeout_s"])
     while obstacles := _obstacles(run, node, reboots=reboots):
         if run.now_s() >= until_s:
-            raise Failed(INVALID_STATE, f"The cluster cannot spare {node}. {' '.join(obstacles)}", "cannot-spare-node")
+            raise Failed(
+                Win32.INVALID_STATE, f"The cluster cannot spare {node}. {' '.join(obstacles)}", "cannot-spare-node"
+            )
         run.progress(f"{node}: Waiting until the cluster can spare it. {obstacles[0]}")
         run.sleep(OBSTACLE_POLL_S)
 
@@ -239,7 +241,7 @@ def _empty(run: Run, node: str) -> None:
 def _require_gone(node: str, groups: Sequence[str]) -> None:
     if groups:
         problem = f"{', '.join(groups[:10])} did not leave {node}. For the cause: {command('explain', groups[0])}"
-        raise Failed(INVALID_STATE, problem, "drain-failed")
+        raise Failed(Win32.INVALID_STATE, problem, "drain-failed")
 
 
 def _await_drain(run: Run, node: str, limit_s: float) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import Assigned, assigned
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed, Outcome, WaitState
 from clussvc.operations.jobs import run_job
 from clussvc.operations.run import Run
@@ -91,7 +92,7 @@ def start_time(run: Run, pattern: str = "%Y%m%d-%H%M%S") -> str:
 
 def failure(message: str, code: str = "failed") -> Failed:
     """Return the error that ends a plan or a step."""
-    return Failed(1, message, code)
+    return Failed(Win32.INVALID_FUNCTION, message, code)
 
 
 def require(outcome: Outcome) -> None:

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder
+from clussvc.compat.win32 import Win32
 from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.user_input.text import read_text
@@ -104,7 +105,7 @@ def end_session(session: Session, which: str) -> Screen:
     screen = _sessions(session, "These console sessions were ended:", ended)
     if not ended["sessions"]:
         message = f"There is no console session of {which!r}; 'cluster session list' lists them."
-        raise CommandFailed(1168, message, "not-found")
+        raise CommandFailed(Win32.NOT_FOUND, message, "not-found")
     return screen
 
 
@@ -133,7 +134,7 @@ def save_certificate(issued: Mapping[str, Any], given: str | None) -> Path:
     except (OSError, RuntimeError, ClusterError) as problem:
         where = given or "its directory"
         raise CommandFailed(
-            5, f"The certificate could not be written to {where}: {problem}.", "cannot-write"
+            Win32.ACCESS_DENIED, f"The certificate could not be written to {where}: {problem}.", "cannot-write"
         ) from problem
     return directory
 

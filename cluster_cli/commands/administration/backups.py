@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.linux.files import write_atomically
 from cluster_cli.commands import common
 from cluster_cli.output.render import Screen
@@ -29,11 +30,15 @@ def write(session: Session, file: str, source: str | None) -> Screen:
         reply = session.call(api.upkeep.backup(len(content)))
         if not reply["piece"]:
             raise CommandFailed(
-                1726, "The connection was lost during the backup; nothing was written.", "connection-lost"
+                Win32.RPC_S_CALL_FAILED,
+                "The connection was lost during the backup; nothing was written.",
+                "connection-lost",
             )
         content, size = content + base64.b64decode(reply["piece"]), reply["size"]
     if path.exists() and not path.is_file():
-        raise CommandFailed(87, f"{path} is not a file; name one, such as DIRECTORY/cluster.zip.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"{path} is not a file; name one, such as DIRECTORY/cluster.zip.", "bad-argument"
+        )
     text = f"The backup is in {path}. It contains all keys and passwords, so keep it safe."
     if passphrase is not None:
         from clussvc.setup.backup import encrypt_backup
@@ -51,7 +56,9 @@ def write(session: Session, file: str, source: str | None) -> Screen:
 
 def _refuse_overwriting(path: Path, source: str) -> None:
     if source != "-" and path.resolve() == Path(source).expanduser().resolve():
-        raise CommandFailed(87, f"{path} is the passphrase file; give the backup another name.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"{path} is the passphrase file; give the backup another name.", "bad-argument"
+        )
 
 
 def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
@@ -67,7 +74,9 @@ def document_of(session: Session, path: Path, passphrase: str | None) -> Any:
     if config.cluster != session.call(api.cluster.status())["id"]:
         remedy = "Use 'cluster config recover' on an empty machine, or export the configuration there and apply it here"
         raise CommandFailed(
-            13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
+            Win32.INVALID_DATA,
+            f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.",
+            "bad-backup",
         )
     # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
     return document_of_backup(config) if session.has_impact else with_secrets(config)

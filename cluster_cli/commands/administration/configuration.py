@@ -10,6 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import POLL_EVENTS_MAX, CommandRefused
 from clussvc.api.requests import Change, Start
+from clussvc.compat.win32 import Win32
 from clussvc.operations import waits
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
@@ -22,7 +23,6 @@ from cluster_cli.session import STATUS_CANCELLED, STATUS_PENDING, CommandFailed,
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
-GROUP_NOT_READY: Final = 5016
 ADOPTION_WAIT_S: Final = 300.0
 CONTEXT_EVENTS: Final = 200
 """How many events before and after a time are read to detect timestamps from a wrong clock."""
@@ -67,7 +67,9 @@ def _write(name: str | None, what: str, document: Any, text: str, session: Sessi
     if documents.is_backup(name):
         risk = f"{name} is a backup, which an export cannot replace: it has no keys or secrets."
         if session.on_risk == "refuse":
-            raise CommandFailed(80, f"{risk} Choose another name, or delete the file first.", "file-exists")
+            raise CommandFailed(
+                Win32.FILE_EXISTS, f"{risk} Choose another name, or delete the file first.", "file-exists"
+            )
         session.accept_risks([risk])
     documents.write(name, text)
     return Screen(text=f"{what} was written to {name}.", data={"file": name})
@@ -121,7 +123,7 @@ def adopt(session: Session, groups: Sequence[str]) -> Screen:
     lines, data = [*planned["notes"]], {**planned["details"]}
     obstacle = data.pop("obstacle")
     if obstacle and not session.whatif:
-        raise CommandFailed(5023, f"{obstacle} Nothing was changed.", "cannot-adopt")
+        raise CommandFailed(Win32.INVALID_STATE, f"{obstacle} Nothing was changed.", "cannot-adopt")
     if data["pacemaker"]:
         lines.append(obstacle)
     if not data["groups"]:
@@ -195,7 +197,7 @@ def rollback(session: Session, when: str) -> Screen:
                 f"This node has no event {when}, so nothing was changed. Use the number in the column EVENT of "
                 "'cluster events list', not the ID. An age needs a unit, as in 30min."
             )
-            raise CommandFailed(5023, message, "cannot-undo")
+            raise CommandFailed(Win32.INVALID_STATE, message, "cannot-undo")
         session.print_warning(
             f"Warning: This node has no event {cursor}. The target is the configuration before all events with a "
             "higher number. An event's ID, such as 1135, is not its number."
@@ -227,14 +229,16 @@ def _cursor_at(session: Session, at_ms: int, text: str) -> int:
         listed = "".join(f"\n  {each['cursor']}  {render.event_line(each)}" for each in changes[:10])
         before = f" (the last one before them is {event['cursor']})" if event else ""
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that "
             f"time:{listed}\nNothing was changed. Name the event to restore: "
             f"cluster config rollback EVENT{before}.",
             "time-ambiguous",
         )
     if event is None:
-        raise CommandFailed(87, f"This node's event history does not reach back to {text}.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"This node's event history does not reach back to {text}.", "bad-argument"
+        )
     if event["cursor"] != early[-1]["cursor"]:
         session.note(
             f"Some events have timestamps from a wrong clock. By their order, {text} is at event {event['cursor']}."
@@ -332,7 +336,7 @@ def _make_at_once(session: Session, change: Change) -> bool:
     try:
         session.change(change)
     except CommandRefused as refused:
-        if refused.report.status != GROUP_NOT_READY:
+        if refused.report.status != Win32.HOST_NODE_NOT_GROUP_OWNER:
             raise
         return False
     return True

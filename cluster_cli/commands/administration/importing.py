@@ -15,6 +15,7 @@ from typing import Any, Protocol
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
+from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.messages import without_outcome
@@ -82,7 +83,9 @@ def run(session: Session, names: Sequence[str], given: Mapping[str, str | None],
     """Show how a configuration translates. If ``confirmed``, create its groups and its disabled fence devices."""
     options = {name: value for name, value in given.items() if value}
     if not names:
-        raise CommandFailed(87, "Give a file, or - for standard input: cluster import FILE", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, "Give a file, or - for standard input: cluster import FILE", "bad-argument"
+        )
     files, creates = {name: _read(name) for name in names}, confirmed and not session.whatif
     sources = [Source(text=decode(data), path=None if name == "-" else Path(name)) for name, data in files.items()]
     is_file_server = any(map(file_servers.format_of, sources))
@@ -160,7 +163,7 @@ def _name_conflict(plan: Plan, changes: Sequence[Change], target: _Target) -> Co
         option = target.session.option("group")
         remedy = f"Name it with {option} and no address or disk to add the shares to it, or name a new group."
     message = f"Group {names[0]} already exists{others}. {remedy}"
-    return CommandRefused(Report(code="object-exists", status=5010, message=message))
+    return CommandRefused(Report(code="object-exists", status=Win32.OBJECT_ALREADY_EXISTS, message=message))
 
 
 def _note_missing_agents(plan: ImportPlan, target: _Target) -> None:
@@ -205,13 +208,15 @@ def _target(session: Session, *, required: bool) -> _Target:
 def _shares(sources: Sequence[Source], options: Mapping[str, str], target: _Target, creates: bool) -> Plan:
     if target.level < 2:
         message = "Importing an smb.conf or NFS exports needs functional level 2; run 'cluster upgrade finish'."
-        raise CommandFailed(50, message, "not-supported")
+        raise CommandFailed(Win32.NOT_SUPPORTED, message, "not-supported")
     if "node" in options:
-        raise CommandFailed(87, "The option node applies only to a keepalived.conf; leave it out.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, "The option node applies only to a keepalived.conf; leave it out.", "bad-argument"
+        )
     group = destination.destination(options, target.session if target.nodes else None)
     plan = file_servers.translate(sources, group)
     if not group.providers and creates:
-        raise CommandFailed(87, destination.NEEDS_GROUP, "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, destination.NEEDS_GROUP, "bad-argument")
     if not group.providers:
         target.unchecked = target.unchecked or "the group has no address and disk yet"
         plan.findings.note(f"Group {group.group}", destination.NEEDS_GROUP)
@@ -221,16 +226,18 @@ def _shares(sources: Sequence[Source], options: Mapping[str, str], target: _Targ
 def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Target) -> Plan:
     if given := next((name for name in destination.OPTIONS if name in options), None):
         raise CommandFailed(
-            87, f"The option {given} applies only to an smb.conf or NFS exports; leave it out.", "bad-argument"
+            Win32.INVALID_PARAMETER,
+            f"The option {given} applies only to an smb.conf or NFS exports; leave it out.",
+            "bad-argument",
         )
     others = [name for name, text in texts.items() if not keepalived.is_keepalived(text)]
     if others and len(texts) > 1:
         problem = f"{others[0]} is not an smb.conf, an exports file or a keepalived.conf"
-        raise CommandFailed(87, f"{problem}; import it with a command of its own.", "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{problem}; import it with a command of its own.", "bad-argument")
     if not others:
         if target.level < 2:
             message = "Importing a keepalived.conf needs functional level 2; run 'cluster upgrade finish'."
-            raise CommandFailed(50, message, "not-supported")
+            raise CommandFailed(Win32.NOT_SUPPORTED, message, "not-supported")
         files = [(text, None if name == "-" else Path(name)) for name, text in texts.items()]
         node, subnets = options.get("node"), [*target.subnets()]
         if files[1:]:
@@ -238,7 +245,9 @@ def _translate(texts: Mapping[str, str], options: Mapping[str, str], target: _Ta
         return keepalived.translate(*files[0], target.nodes, node, subnets)
     converted = formats.to_cib(texts[others[0]])
     if "node" in options:
-        raise CommandFailed(87, "The option node applies only to a keepalived.conf; leave it out.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, "The option node applies only to a keepalived.conf; leave it out.", "bad-argument"
+        )
     plan = pacemaker.translate(converted.xml, target.nodes, target.level)
     plan.untranslated[:0] = converted.problems
     plan.notes[:0] = converted.notes
@@ -271,18 +280,26 @@ def _read(name: str) -> bytes:
             with Path(name).open("rb") as file:
                 data = file.read(FILE_BYTES_MAX + 1)
     except OSError as error:
-        raise CommandFailed(2, f"{shown} cannot be read: {error.strerror}.", "file-unreadable") from error
+        raise CommandFailed(
+            Win32.FILE_NOT_FOUND, f"{shown} cannot be read: {error.strerror}.", "file-unreadable"
+        ) from error
     if data.startswith(b"BZh") and len(data) <= FILE_BYTES_MAX:
         try:
             with bz2.open(io.BytesIO(data)) as unpacked:
                 data = unpacked.read(FILE_BYTES_MAX + 1)
         except (OSError, EOFError) as error:
-            raise CommandFailed(87, f"{shown} is a damaged bzip2 file; copy it again.", "bad-argument") from error
+            raise CommandFailed(
+                Win32.INVALID_PARAMETER, f"{shown} is a damaged bzip2 file; copy it again.", "bad-argument"
+            ) from error
     if len(data) > FILE_BYTES_MAX:
         remedy = "Of a CIB, 'cibadmin --query --scope configuration' is enough."
-        raise CommandFailed(87, f"{shown} is larger than {FILE_BYTES_MAX >> 20} MiB. {remedy}", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"{shown} is larger than {FILE_BYTES_MAX >> 20} MiB. {remedy}", "bad-argument"
+        )
     if data.startswith((b"\x1f\x8b", b"\xfd7zXZ", b"PK\x03\x04")) or data[257:263] in (b"ustar\0", b"ustar "):
-        raise CommandFailed(87, f"{shown} is an archive; unpack it, and import the cib.xml in it.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"{shown} is an archive; unpack it, and import the cib.xml in it.", "bad-argument"
+        )
     return data
 
 
@@ -291,4 +308,4 @@ def _text(name: str, data: bytes) -> str:
         return read_text(data)
     except ValueError as error:
         shown = "Standard input" if name == "-" else name
-        raise CommandFailed(87, f"{shown} cannot be used: {error}.", "bad-argument") from error
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{shown} cannot be used: {error}.", "bad-argument") from error

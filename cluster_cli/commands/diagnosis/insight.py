@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import argument, flag, option, query
 from cluster_cli.commands.kinds import NODE, TEXT, Amount, Word
@@ -96,7 +97,7 @@ def simulate(session: Session, event: Sequence[str]) -> Screen:
     """
     if len(event) < 3:
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             "Give an event to simulate: cluster simulate node NAME down|pause|resume|up, any node down, group NAME "
             "moveto [NODE], or resource NAME fail.",
             "bad-argument",
@@ -105,7 +106,9 @@ def simulate(session: Session, event: Sequence[str]) -> Screen:
     kind = {"res": "resource", "net": "network", "resourcegroup": "group", "resgroup": "group"}.get(kind, kind)
     verb = "moveto" if verb == "move" else verb
     if targets and verb != "moveto":
-        raise CommandFailed(87, f"Unexpected argument {targets[0]!r}; only 'moveto' takes a node.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"Unexpected argument {targets[0]!r}; only 'moveto' takes a node.", "bad-argument"
+        )
     if (kind, verb) == ("any", "down"):
         return _any(session, name.lower())
     data = session.call(api.cluster.what_if(kind, verb, name, targets[0] if targets else None))

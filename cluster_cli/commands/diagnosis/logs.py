@@ -17,6 +17,7 @@ from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.support.arguments import assigned
 from clussvc.api.support.owners import Owner
+from clussvc.compat.win32 import Win32
 from clussvc.model.security.redaction import without_secrets
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
@@ -74,7 +75,7 @@ def _keys_of(session: Session, name: str) -> set[str]:
     rows: list[Mapping[str, Any]] = [*session.call(api.group.status()), *session.call(api.resource.status())]
     named = [row for row in rows if name.casefold() in (row["name"].casefold(), row.get("group", "").casefold())]
     if not named:
-        raise CommandFailed(5007, f"There is no group or resource {name!r}.", "resource-not-found")
+        raise CommandFailed(Win32.RESOURCE_NOT_FOUND, f"There is no group or resource {name!r}.", "resource-not-found")
     return {one[key] for row in named for one in (row, *row["instances"]) for key in ("name", "id")}
 
 
@@ -112,7 +113,9 @@ def _writing() -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise CommandFailed(5, f"{error.filename} cannot be written: {error.strerror}.", "no-file") from error
+        raise CommandFailed(
+            Win32.ACCESS_DENIED, f"{error.filename} cannot be written: {error.strerror}.", "no-file"
+        ) from error
 
 
 def _logs(session: Session, node: str | None, age_s: int | None) -> Logs:
@@ -224,7 +227,9 @@ def set_(session: Session, level: str | None, size: int | None, trace: Sequence[
     traced = [name for text in trace for name in split_list(text.casefold()) if name not in ("", "off")]
     if unknown := set(traced) - COMPONENTS.keys():
         raise CommandFailed(
-            87, f"{min(unknown)!r} cannot be traced; use one of: {', '.join(COMPONENTS)}, off.", "bad-argument"
+            Win32.INVALID_PARAMETER,
+            f"{min(unknown)!r} cannot be traced; use one of: {', '.join(COMPONENTS)}, off.",
+            "bad-argument",
         )
     values = {
         "Level": LEVEL_NUMBERS.get(level or "", level),

@@ -6,6 +6,7 @@ import fnmatch
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics import problem_codes
 from clussvc.model.service_log import event_names
 from cluster_cli import exit_codes
@@ -36,7 +37,7 @@ def lookup(session: Session, pattern: str | None) -> Screen:
     entries = [entry for entry in _entries() if entry.matches((pattern or "*").casefold())]
     if not entries:
         message = f"No problem code, event or exit code matches {pattern!r}; 'cluster lookup' lists them all."
-        raise CommandFailed(1168, message, "code-not-found")
+        raise CommandFailed(Win32.NOT_FOUND, message, "code-not-found")
     lines = terminal.table(("KIND", "NAME", "NUMBER", "MEANING"), [_cells(entry) for entry in entries], session.paint)
     return Screen(text="\n".join(lines), data=[entry._asdict() for entry in entries])
 

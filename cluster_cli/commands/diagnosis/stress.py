@@ -16,6 +16,7 @@ from functools import partial
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from cluster_cli.commands.declaration import argument, change, option
 from cluster_cli.commands.kinds import GROUP, SECONDS
 from cluster_cli.commands.services.moving import online_dependents
@@ -36,11 +37,13 @@ def stress(session: Session, names: Sequence[str], seconds: int | None) -> Scree
     groups = [session.call(api.group.status(name))[0] for name in names]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
         raise CommandFailed(
-            87, "Name online groups, or online instances of parallel groups: cluster stress WEB", "bad-argument"
+            Win32.INVALID_PARAMETER,
+            "Name online groups, or online instances of parallel groups: cluster stress WEB",
+            "bad-argument",
         )
     if not session.confirmed:
         raise CommandFailed(
-            1223,
+            Win32.CANCELLED,
             f"Clients of these groups would be interrupted repeatedly for {seconds} s. Add {session.option('force')}.",
             "not-confirmed",
         )

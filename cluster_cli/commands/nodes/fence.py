@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from cluster_cli.commands import common, properties, secret_values
 from cluster_cli.commands.declaration import argument, change, option, query
 from cluster_cli.commands.kinds import DEVICE, NODE, Word
@@ -120,7 +121,9 @@ def test(session: Session, device: str) -> Screen:
     session.progress(f"Testing fence device '{device}'...\n")
     found = session.call(api.fence.test(device))
     if found["problem"]:
-        raise CommandFailed(1, f"Fence device '{found['name']}' does not work: {found['problem']}.", "fence-failed")
+        raise CommandFailed(
+            Win32.INVALID_FUNCTION, f"Fence device '{found['name']}' does not work: {found['problem']}.", "fence-failed"
+        )
     return Screen(text=f"Fence device '{found['name']}' responds to node '{found['from']}'.", data=found)
 
 

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.operations import waits
 from cluster_cli import commands
@@ -237,10 +238,12 @@ def start(session: Session, node: str | None) -> Screen:
             raise
         running = ""
     if running and (node is None or node.casefold() == running.casefold()):
-        raise CommandFailed(5061, f"The cluster service on node '{running}' is already running.", "node-already-up")
+        raise CommandFailed(
+            Win32.NODE_ALREADY_UP, f"The cluster service on node '{running}' is already running.", "node-already-up"
+        )
     if running or (node is not None and node.casefold() not in here):
         raise CommandFailed(
-            5050,
+            Win32.NODE_DOWN,
             f"The cluster service of node '{node}' can only be started on that machine:"
             f" run 'systemctl start clussvc' or '{START_COMMAND}' there.",
             "start-elsewhere",
@@ -267,11 +270,13 @@ def start_local_service(session: Session) -> None:
     """Start the service on this machine with systemd."""
     if not os.path.isdir("/run/systemd/system"):
         message = f"This machine does not run systemd; start the service with '{START_COMMAND}'."
-        raise CommandFailed(1058, message, "no-service-manager")
+        raise CommandFailed(Win32.SERVICE_DISABLED, message, "no-service-manager")
     session.progress("Starting the cluster service on this machine...")
     result = subprocess.run(["systemctl", "start", "clussvc"], check=False, capture_output=True, text=True, timeout=120)
     if result.returncode:
-        raise CommandFailed(1058, f"systemctl could not start clussvc: {result.stderr.strip()}", "start-failed")
+        raise CommandFailed(
+            Win32.SERVICE_DISABLED, f"systemctl could not start clussvc: {result.stderr.strip()}", "start-failed"
+        )
 
 
 @change("node force-cleanup", local=True)
@@ -280,7 +285,7 @@ def force_cleanup(session: Session, node: str | None) -> Screen:
     """Remove all cluster state from this machine, whose service must be stopped. Needs --force."""
     if session.target is not None:
         raise CommandFailed(
-            5050, "A node must be cleaned up locally: run the command on that machine.", "clean-elsewhere"
+            Win32.NODE_DOWN, "A node must be cleaned up locally: run the command on that machine.", "clean-elsewhere"
         )
     try:
         running = str(session.call(api.node.local())["name"])
@@ -290,7 +295,7 @@ def force_cleanup(session: Session, node: str | None) -> Screen:
         running = ""
     if running:
         raise CommandFailed(
-            5061,
+            Win32.NODE_ALREADY_UP,
             f"The cluster service on node '{running}' is running, so nothing was removed. Stop it first: cluster node "
             f"stop {running}. To remove a node from the cluster, use 'cluster node evict'.",
             "node-already-up",
@@ -328,7 +333,9 @@ def set_attribute(session: Session, node: str, setting: str, transient: bool) ->
     """Set a node attribute."""
     name, equals, value = setting.partition("=")
     if not equals:
-        raise CommandFailed(87, f"The attribute {name!r} has no value; write it as NAME=VALUE.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"The attribute {name!r} has no value; write it as NAME=VALUE.", "bad-argument"
+        )
     return _change_attribute(session, api.node.set_attributes(node, {name: value}, transient))
 
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 from clussvc import api
 from clussvc.admin.client import certificate_folder
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.validate.candidates import SUBNET_SEPARATOR
 from clussvc.global_update.checks.names import check_name
 from clussvc.model.problems import Level
@@ -45,7 +46,7 @@ def create(
             f" run 'cluster node add HOST --ssh --cluster {name}'. If that cluster no longer exists,"
             " delete the directory."
         )
-        raise CommandFailed(87, message, "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, message, "bad-argument")
     found = _validated(session, hosts, port, profile, name)
     (first, host), *others = found.hosts.items()
     session.progress(
@@ -78,12 +79,16 @@ def add(session: Session, hosts: Sequence[str], port: str | None, profile: str |
     session.wait(lambda: WaitState.DONE if _subnets(session) else WaitState.PENDING, SUBNETS_WITHIN_S)
     if not (subnets := _subnets(session)):
         raise CommandFailed(
-            87, "The cluster's subnets are not known; add the machines with 'cluster join'.", "bad-argument"
+            Win32.INVALID_PARAMETER,
+            "The cluster's subnets are not known; add the machines with 'cluster join'.",
+            "bad-argument",
         )
     found = _validated(session, hosts, port, profile, session.call(api.cluster.version())["cluster"], subnets)
     if len(found.networks) != len(subnets):
         raise CommandFailed(
-            87, f"Each machine needs an address in {', '.join(subnets)}; or use 'cluster join' there.", "bad-argument"
+            Win32.INVALID_PARAMETER,
+            f"Each machine needs an address in {', '.join(subnets)}; or use 'cluster join' there.",
+            "bad-argument",
         )
     return _join(session, found, found.hosts)
 

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from cluster_cli.commands import common
 from cluster_cli.commands.declaration import change, flag, option
@@ -104,7 +105,7 @@ def startup(session: Session, named: str | None, all_: bool = True) -> Screen:
     if failures:
         names = ", ".join(failures)
         remedy = f"The cluster service on {names} was not started; run 'systemctl start clussvc' there."
-        raise CommandFailed(1058, "\n".join([*failures.values(), remedy]), "start-failed")
+        raise CommandFailed(Win32.SERVICE_DISABLED, "\n".join([*failures.values(), remedy]), "start-failed")
     progress, reason = common.poll_for_outcome(session, lambda: _all_up(session), limit_s)
     return common.with_outcome(progress, reason, node.status(session, None))
 
@@ -115,7 +116,7 @@ def _other_nodes(session: Session, limit_s: float | None) -> dict[str, list[str]
         if session.target is not None:
             named = "--hosts" if session.linux else "/nodes"
             message = f"No node of {session.target} answers. Run this on a node, or name them with {named}."
-            raise CommandFailed(1753, message, "cannot-connect")
+            raise CommandFailed(Win32.EPT_S_NOT_REGISTERED, message, "cannot-connect")
         node.start_local_service(session)
         session.wait(lambda: WaitState.DONE if _nodes(session) else WaitState.PENDING, limit_s)
     local = session.call(api.node.local())["name"]

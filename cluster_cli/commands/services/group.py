@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.support.arguments import Assigned
+from clussvc.compat.win32 import Win32
 from cluster_cli import commands
 from cluster_cli.commands import common, properties
 from cluster_cli.commands.declaration import argument, change, flag, option, query
@@ -338,5 +339,7 @@ def name_on(session: Session, name: str, node: str) -> str:
         return common.instance(session, "group", name, node)
     if not session.call(api.group.status(name, node)):
         problem = f"Group '{group['name']}' is on {group['node']}, not on {node}; nothing was done"
-        raise CommandFailed(5015, f"{problem}. Leave the node out to stop it there.", "not-owner")
+        raise CommandFailed(
+            Win32.HOST_NODE_NOT_RESOURCE_OWNER, f"{problem}. Leave the node out to stop it there.", "not-owner"
+        )
     return name

@@ -9,6 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.admin.client import CommandRefused
 from clussvc.api.requests import Change
+from clussvc.compat.win32 import Win32
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.suggestions import command
@@ -45,7 +46,9 @@ def from_template(
     """Create a group with a whole service. ``given`` has the template's values, which ``values.secret`` may name."""
     secrets = [given.get(secret.casefold(), "") for secret in values.secret]
     if not all(secrets):
-        raise CommandFailed(87, f"Only values of the template can be secret: {', '.join(given)}.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"Only values of the template can be secret: {', '.join(given)}.", "bad-argument"
+        )
     resources = secret_values.marked_by_value(_resources(session, name, template, given), secrets)
     session.progress(f"Creating resource group '{name}'...\n")
     session.change_many([api.group.create(name, node), *resources, *_properties(name, values)])

@@ -9,6 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import DOCUMENT_LIST, Assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.aliases import display_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.messages import Message, Suggestion
@@ -294,7 +295,7 @@ def add_file(
         content = read_content(None if file == "-" else Path(file))
         item = file_of(path, {"content": content, "owner": owner, "mode": mode}).item
     except ValueError as error:
-        raise CommandFailed(87, f"The file was not added: {error}.", "bad-argument") from error
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"The file was not added: {error}.", "bad-argument") from error
     name = f"{SECRET_FILES if is_secret else FILES}.{path}"
     given = Assigned(name=name, text="", parts=(item,), format=DOCUMENT_LIST)
     session.change(api.resource.set_private(resource, [given], []))
@@ -371,7 +372,7 @@ def set_dependencies(session: Session, resource: str, expression: str) -> Screen
     try:
         sets = parse_expression(expression)
     except ClusterError as error:
-        raise CommandFailed(87, error.message, error.code) from error
+        raise CommandFailed(Win32.INVALID_PARAMETER, error.message, error.code) from error
     wanted = {common.single(session.call(api.resource.status(one)))["name"] for one in set().union(*sets)}
     present = {each["name"] for each in session.call(api.resource.dependencies(resource))}
     steps = ((api.resource.add_dependency, wanted - present), (api.resource.remove_dependency, present - wanted))
@@ -509,14 +510,14 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
     if awaited and not session.confirmed:
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             f"Quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if "
             f"{node} is promoted. Start the replicas on those nodes if you can. If not, add {force}.",
             "may-lose-commits",
         )
     if in_sync and node.casefold() not in (each.casefold() for each in in_sync) and not session.confirmed:
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             f"The replica on {node} was out of sync: promoting it permanently loses the commits made since it was "
             f"last in sync.{_describe_loss(one.get('copies', ()), in_sync, node)} Recorded as in sync: "
             f"{', '.join(in_sync)}. Use one of these if it has the right data. If not, add {force}.",
@@ -524,7 +525,7 @@ def promote(session: Session, resource: str, node: str) -> Screen:
         )
     if one.get("read_quorum") and one["state"] != "Online" and not session.confirmed:
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             f"Commits did not wait for every replica, so {node} may lack some, which are then lost. Start the replicas"
             f" on {one['read_quorum']} of {', '.join(in_sync)} if you can. If not, add {force}.",
             "may-lose-commits",
@@ -532,7 +533,7 @@ def promote(session: Session, resource: str, node: str) -> Screen:
     stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
     if stale and not in_sync and not session.confirmed:
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             f"The replica on {node} has a negative or missing promotion score, so its data may be stale, and "
             "promoting it loses whatever is missing. Bring back a node with current data if you can. If not, add "
             f"{force}.",
@@ -540,7 +541,7 @@ def promote(session: Session, resource: str, node: str) -> Screen:
         )
     if in_sync and one.get("position") and one["node"] and one["state"] != "Online" and not session.confirmed:
         raise CommandFailed(
-            87,
+            Win32.INVALID_PARAMETER,
             f"The data on {node} would be promoted without a check that it has reached the recorded position "
             f"({_position(one['position'])}). Missing commits are then removed from all nodes. If you have restored a "
             f"backup there, or accept the loss, add {force}.",

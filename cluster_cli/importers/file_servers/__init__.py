@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Final, Literal
 
+from clussvc.compat.win32 import Win32
 from cluster_cli.importers.file_servers import nfs, samba
 from cluster_cli.importers.file_servers.directories import Directories
 from cluster_cli.importers.file_servers.findings import Findings
@@ -47,10 +48,12 @@ def translate(sources: Sequence[Source], destination: Destination) -> Plan:
         by_format[format_of(source)].append(source)
     if by_format[None]:
         problem = f"{by_format[None][0].name} is not an smb.conf or an exports file"
-        raise CommandFailed(87, f"{problem}; import it with a command of its own.", "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{problem}; import it with a command of its own.", "bad-argument")
     if by_format["smb.conf"][1:]:
         problem = f"{' and '.join(each.name for each in by_format['smb.conf'][:2])} are both Samba configurations"
-        raise CommandFailed(87, f"{problem}; give only the main one, which includes the others.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"{problem}; give only the main one, which includes the others.", "bad-argument"
+        )
     findings = Findings()
     configurations = [samba_syntax.read(each, findings) for each in by_format["smb.conf"]]
     exports = nfs_syntax.read([*_export_tables(by_format["exports"], findings)], findings)
@@ -85,7 +88,9 @@ def _export_tables(given: Sequence[Source], findings: Findings) -> Iterator[Sour
             try:
                 tables.append(read_source(path))
             except OSError as error:
-                raise CommandFailed(2, f"{path} cannot be read: {error.strerror}.", "file-unreadable") from error
+                raise CommandFailed(
+                    Win32.FILE_NOT_FOUND, f"{path} cannot be read: {error.strerror}.", "file-unreadable"
+                ) from error
             findings.note(str(path), f"it was read with {source.name}")
         for table in tables:
             if (path_key := table.path and table.path.resolve()) not in seen:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.resources.types.mirror.values import DISK_TYPES
 from cluster_cli import templates
 from cluster_cli.importers.file_servers.plan import Destination, Properties
@@ -27,7 +28,9 @@ def destination(options: Mapping[str, str], session: Session | None) -> Destinat
     given = {name: options[name] for name in OPTIONS[1:] if name in options}
     if not given.get("mount", "/").startswith("/") or (given.get("mount") and not given["mount"].strip("/")):
         raise CommandFailed(
-            87, f"The mount point {given['mount']} must be a directory such as /srv/data.", "bad-argument"
+            Win32.INVALID_PARAMETER,
+            f"The mount point {given['mount']} must be a directory such as /srv/data.",
+            "bad-argument",
         )
     resources = session.call(api.resource.status()) if session else []
     groups = {each["name"].casefold(): each["name"] for each in session.call(api.group.status())} if session else {}
@@ -47,7 +50,7 @@ def _new(group: str, given: dict[str, str]) -> Destination:
         return Destination(group=group, mount_point=mount_point)
     if "," in given["address"]:
         remedy = "For several, create the group from the template virtual-server, and import into it."
-        raise CommandFailed(87, f"Give one address. {remedy}", "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"Give one address. {remedy}", "bad-argument")
     changes = templates.find("file-server").resources_for(group, given)
     created = [
         PlannedResource(
@@ -79,11 +82,17 @@ def _in_existing(group: str, resources: list[PlannedResource], mount_point: str)
     if len(disks) > 1:
         choices = ", ".join(str(each.private["MountPoint"]) for each in disks)
         raise CommandFailed(
-            87, f"Group {group} has several disks; choose one of {choices} with --mount.", "bad-argument"
+            Win32.INVALID_PARAMETER,
+            f"Group {group} has several disks; choose one of {choices} with --mount.",
+            "bad-argument",
         )
     if not disks or not addresses:
         lacking = "IP address" if disks else f"disk that is mounted at {mount_point}" if mount_point else "mounted disk"
-        raise CommandFailed(87, f"Group {group} has no {lacking}; add one, or import into a new group.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"Group {group} has no {lacking}; add one, or import into a new group.",
+            "bad-argument",
+        )
     return Destination(
         group=group,
         mount_point=str(disks[0].private["MountPoint"]),

@@ -11,6 +11,7 @@ import socket
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from clussvc.compat.win32 import Win32
 from cluster_cli.importers.keepalived.instances import translate_instances
 from cluster_cli.importers.keepalived.keywords import report_unread
 from cluster_cli.importers.keepalived.plan import Plan, Subnets
@@ -40,9 +41,17 @@ def translate(
 ) -> Plan:
     """Translate the file of one node. ``path`` is None for standard input. Raises CommandFailed."""
     if node and "," in node:
-        raise CommandFailed(87, f"{node} names several nodes; give a different file for each of them.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"{node} names several nodes; give a different file for each of them.",
+            "bad-argument",
+        )
     if node and cluster_nodes and not _named(node, cluster_nodes):
-        raise CommandFailed(87, f"There is no node {node}; the nodes are: {', '.join(cluster_nodes)}.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"There is no node {node}; the nodes are: {', '.join(cluster_nodes)}.",
+            "bad-argument",
+        )
     survey = Reader("")
     router = survey.survey(text, path)
     guesses = (_named(each, cluster_nodes) for each in (node or router, socket.gethostname()))
@@ -104,7 +113,11 @@ def _owners(files: Sequence[tuple[str, Path | None]], known: Sequence[str], give
     if not all(owners) or not len(files) == len(owners) == len({*owners}):
         example = ",".join(known[: len(files)] or ["NODE"] * len(files))
         remedy = f"name the nodes in the order of the files, as in --node {example}"
-        raise CommandFailed(87, f"Each keepalived file needs a different node of the cluster; {remedy}", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER,
+            f"Each keepalived file needs a different node of the cluster; {remedy}",
+            "bad-argument",
+        )
     return owners
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from clussvc.compat.win32 import Win32
 from clussvc.model.user_input.text import read_text
 from cluster_cli.importers.expansion import Expansion
 from cluster_cli.session import CommandFailed
@@ -30,7 +31,7 @@ _OUTSIDE: Final = re.compile(r"\$\{_[A-Z]+\b[^}]*\}|^\$(\w+|\{\w+\})$")
 
 def refusal(where: str, problem: str) -> CommandFailed:
     """Return the error for a file that cannot be imported."""
-    return CommandFailed(87, f"{where}: {problem}.", "bad-argument")
+    return CommandFailed(Win32.INVALID_PARAMETER, f"{where}: {problem}.", "bad-argument")
 
 
 def short_name(host: str) -> str:

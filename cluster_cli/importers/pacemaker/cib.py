@@ -8,6 +8,7 @@ from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
+from clussvc.compat.win32 import Win32
 from clussvc.model.user_input.pacemaker_durations import duration_ms
 from cluster_cli.importers.expansion import Expansion
 from cluster_cli.importers.pacemaker.tracking import TrackedElement, Values, tracked
@@ -45,7 +46,7 @@ class Cib:
         """Replace each ``id-ref`` with a copy of its target, so that every use is tracked separately."""
         if depth > DEPTH_MAX or self._copies > COPIES_MAX:
             reason = "The configuration is nested too deeply, or its id-ref attributes form a loop. Run crm_verify."
-            raise CommandFailed(87, reason, "bad-argument")
+            raise CommandFailed(Win32.INVALID_PARAMETER, reason, "bad-argument")
         target = self.named(element.attrib.get("id-ref"))
         if target is not None and target.tag == element.tag:
             self._count(target)
@@ -107,14 +108,14 @@ def read_cib(text: str) -> Cib:
         parser = ElementTree.XMLParser(target=ElementTree.TreeBuilder(TrackedElement))  # noqa: S314
         root = ElementTree.fromstring(text, parser)  # noqa: S314 -- without entities it is harmless
     except (ElementTree.ParseError, ValueError) as error:
-        raise CommandFailed(87, f"The file is not usable XML: {error}.", "bad-argument") from error
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"The file is not usable XML: {error}.", "bad-argument") from error
     resources = next(root.iter("resources"), None)
     if root.tag in ("crm_mon", "pacemaker-result") and root.find(".//configuration") is None:
         reason = "This is Pacemaker's status, not its configuration. Use the output of 'cibadmin --query'."
-        raise CommandFailed(87, reason, "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, reason, "bad-argument")
     if resources is None:
         reason = "This is not a Pacemaker configuration; 'cibadmin --query' or 'pcs cluster cib' writes one."
-        raise CommandFailed(87, reason, "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, reason, "bad-argument")
     return Cib(root, resources)
 
 

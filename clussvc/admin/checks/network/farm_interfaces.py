@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterator
 from ipaddress import ip_network
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import possible_nodes
 from clussvc.model.config import Config, Node
 from clussvc.model.reports import Report
@@ -27,7 +28,7 @@ def shared_interface_refusal(before: Config, after: Config, notes: list[str]) ->
         is_second_in_use = second.wanted and (was_wanted or not first.wanted)
         problem = _describe(first, second, place) if is_second_in_use else _describe(second, first, place)
         if first.wanted and second.wanted:
-            return Report.of("interface-taken", 5057, "{message} Nothing was changed.", message=problem)
+            return Report.of("interface-taken", Win32.IPADDR_IN_USE, "{message} Nothing was changed.", message=problem)
         if any(farm.resource.id not in before.resources for farm in (first, second)) and problem not in notes:
             notes.append(problem)
     return None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from clussvc.admin.checks.network.port_rule_references import refuse_if_followed
 from clussvc.admin.handlers.base import Refused
+from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config, Resource
 from clussvc.model.messages import Listed, Message
 from clussvc.model.reports import Report
@@ -22,7 +23,7 @@ def resources_to_delete(config: Config, balancer: Resource, *, whole_group: bool
             balancer=balancer.name,
             dependents=Listed(dependents),
         )
-        raise Refused(Report(code="dependents-exist", status=5001, message=message))
+        raise Refused(Report(code="dependents-exist", status=Win32.DEPENDENT_RESOURCE_EXISTS, message=message))
     for each in left:
         refuse_if_followed(config, each, doomed)
     return list(dependents_first(left))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from clussvc.admin.handlers.base import Refused, raise_if_refused
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.apply.cluster import rename
 from clussvc.global_update.updates import Batch, Rename, SetResourceProperties, Update
 from clussvc.model.config import Config, Resource
@@ -43,4 +44,4 @@ def refuse_if_followed(config: Config, resource: Resource, also_deleted: Contain
             resource=resource.name,
             rules=", ".join(rules),
         )
-        raise Refused(Report(code="resource-followed", status=5001, message=message))
+        raise Refused(Report(code="resource-followed", status=Win32.DEPENDENT_RESOURCE_EXISTS, message=message))

@@ -7,6 +7,7 @@ from typing import Final
 from clussvc.admin.handlers.base import Handler, Refused
 from clussvc.admin.handlers.package import ask_job, json_object
 from clussvc.api.requests import Plain
+from clussvc.compat.win32 import Win32
 from clussvc.groups.networks import properties_on_node
 from clussvc.groups.providers import mount_point_of
 from clussvc.model.config import Resource
@@ -39,11 +40,11 @@ def start_job(handler: Handler, resource_name: str, node_name: str, job_id: str,
             word=word[:64],
             node=handler.node(None).name,
         )
-        raise Refused(Report(code="plugin-missing", status=50, message=message))
+        raise Refused(Report(code="plugin-missing", status=Win32.NOT_SUPPORTED, message=message))
     if manifest is None:
         template = "No plug-in on {node} has jobs for the type {type} of {resource!r}. Check its name and the package."
         message = Message(template, node=handler.node(None).name, type=resource.type, resource=resource.name)
-        raise Refused(Report(code="plugin-missing", status=50, message=message))
+        raise Refused(Report(code="plugin-missing", status=Win32.NOT_SUPPORTED, message=message))
     if manifest.problem:
         raise broken(manifest, manifest.problem)
     try:

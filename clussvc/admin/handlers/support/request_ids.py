@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from clussvc.api.support import json_steps
 from clussvc.codec import to_plain
+from clussvc.compat.win32 import Win32
 from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
@@ -71,7 +72,7 @@ def bind_request(config: Config, request: RequestId, method: str, arguments: Map
         return bound
     return Report.of(
         "request-id-reused",
-        87,
+        Win32.INVALID_PARAMETER,
         "The request id {request!r} was already used for a different change, so nothing was changed. Use a new id for"
         " each change, and repeat an id only with the same method and arguments.",
         request=request,

@@ -17,6 +17,7 @@ from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.handlers.base import BadArgument, Handler, Refused
 from clussvc.api.support.arguments import LAST_LINES_MAX
 from clussvc.compat.answers import lacks_topic
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.instances import with_replica_groups
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import INSTANCE_SIGN, Node, Resource
@@ -47,7 +48,7 @@ def resources_named(handler: Handler, name: str, *, only_group: bool) -> list[Re
             return [resource]
         if resolve_name(name, config.group_named, config.groups.values()) is None:
             message = Message("There is no resource or group {name!r}. 'cluster resource list' shows them.", name=name)
-            raise Refused(Report(code="resource-not-found", status=5007, message=message))
+            raise Refused(Report(code="resource-not-found", status=Win32.RESOURCE_NOT_FOUND, message=message))
     groups = with_replica_groups(config, [handler.group(name).id])
     return [resource for group in groups for resource in config.resources_of(group)]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from clussvc.compat.win32 import Win32
 from clussvc.global_update.result import Accepted, Result, event_records
 from clussvc.global_update.updates import CreateApiToken, RevokeApiToken
 from clussvc.model.config import Config
@@ -29,7 +30,10 @@ def revoke_api_token(config: Config, update: RevokeApiToken) -> Result:
     revoked = next((token for token in config.api_tokens if token.name.casefold() == update.name.casefold()), None)
     if revoked is None:
         return Report.of(
-            "token-not-found", 1168, "There is no API token {token!r}; check the list of tokens.", token=update.name
+            "token-not-found",
+            Win32.NOT_FOUND,
+            "There is no API token {token!r}; check the list of tokens.",
+            token=update.name,
         )
     kept = tuple(token for token in config.api_tokens if token is not revoked)
     return _accepted(config, kept, f"API token {revoked.name} was revoked.")

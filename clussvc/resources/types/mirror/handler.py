@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import ipaddress
 import secrets
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, cast
 
 from clussvc.admin.handlers.base import DeferredUpdate, Refused, answers, makes
 from clussvc.admin.handlers.package import PackageHandler, ask_node
 from clussvc.api.requests import Change, encoded, plain
 from clussvc.compat.jobs import DISK_CHECK_TOPIC
+from clussvc.compat.win32 import Win32
 from clussvc.model import reports
 from clussvc.model.messages import Message, Suggestion
 from clussvc.model.reports import Report
@@ -18,9 +19,6 @@ from clussvc.resources.types.mirror.overview import mirrors
 
 if TYPE_CHECKING:
     from clussvc.resources.types.mirror.requests import DiskCheck, MirrorRow
-
-_STATUS_NOT_SUPPORTED: Final = 50
-_STATUS_NOT_FOUND: Final = 5007
 
 
 class MirrorHandler(PackageHandler):
@@ -34,7 +32,7 @@ class MirrorHandler(PackageHandler):
             message = Message(
                 "There is no mirrored disk {name!r}, nor such a group with one. See: cluster mirror list", name=name
             )
-            raise Refused(Report(code="mirror-not-found", status=_STATUS_NOT_FOUND, message=message))
+            raise Refused(Report(code="mirror-not-found", status=Win32.RESOURCE_NOT_FOUND, message=message))
         return [*map(encoded, found)]
 
     @answers(requests.check_disk)
@@ -53,7 +51,7 @@ class MirrorHandler(PackageHandler):
                 "A mirrored disk needs functional level 2. Upgrade every node, then run '{command}'.",
                 command=Suggestion("upgrade finish"),
             )
-            raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
+            raise Refused(Report(code="not-supported", status=Win32.NOT_SUPPORTED, message=message))
         try:
             ipaddress.ip_network(network or "::", strict=False)
         except ValueError as error:

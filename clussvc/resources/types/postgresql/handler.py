@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from clussvc.admin.handlers.base import Refused, answers
 from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
+from clussvc.compat.win32 import Win32
 from clussvc.diagnostics.rules.replication import Replication, replications
 from clussvc.groups.providers import readiness_values
 from clussvc.groups.replica_users import is_reader, replicas_used_by
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
     from clussvc.resources.types.postgresql.requests import DatabaseParts
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
-_STATUS_NOT_SUPPORTED: Final = 50
 
 
 class PostgreSQLHandler(PackageHandler):
@@ -53,7 +53,7 @@ class PostgreSQLHandler(PackageHandler):
     def start_job(self, group: str, node: str, job_id: str, name: str, arguments: str, other: str = "") -> Plain:
         if self.config.level < 2:
             message = "PostgreSQL operations need functional level 2. Upgrade all nodes, and raise the level."
-            raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
+            raise Refused(Report(code="not-supported", status=Win32.NOT_SUPPORTED, message=message))
         given = json_object(arguments)
         self.catch_up()
         target = self.node(node)

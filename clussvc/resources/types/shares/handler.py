@@ -9,6 +9,7 @@ from clussvc.admin.checks.promotion import possible_owners
 from clussvc.admin.handlers.base import Refused, answers
 from clussvc.admin.handlers.package import PackageHandler, ask_job, json_object
 from clussvc.api.requests import Plain
+from clussvc.compat.win32 import Win32
 from clussvc.groups.providers import providers_of
 from clussvc.model import reports
 from clussvc.model.config import Resource
@@ -25,8 +26,6 @@ from clussvc.resources.types.shares.values import domains
 if TYPE_CHECKING:
     from clussvc.resources.types.shares.requests import FileServerRow
 
-_STATUS_NOT_SUPPORTED: Final = 50
-_STATUS_INVALID_STATE: Final = 5023
 _AUDITED: Final = {
     "join": "joining a domain",
     "leave": "leaving its domain",
@@ -51,7 +50,7 @@ class FileServerHandler(PackageHandler):
                     "There is no File Server {name!r}, nor such a group with one. See: cluster file-server list",
                     name=name,
                 )
-                raise Refused(Report(code="resource-not-found", status=5007, message=message))
+                raise Refused(Report(code="resource-not-found", status=Win32.RESOURCE_NOT_FOUND, message=message))
         return [self._described(each) for each in sorted(servers, key=lambda each: each.name)]
 
     @answers(requests.start_job)
@@ -61,7 +60,7 @@ class FileServerHandler(PackageHandler):
                 "Active Directory needs functional level 2. Upgrade every node, then run '{command}'.",
                 command=Suggestion("upgrade finish"),
             )
-            raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
+            raise Refused(Report(code="not-supported", status=Win32.NOT_SUPPORTED, message=message))
         given, changed = json_object(arguments), json_object(values)
         if name not in (*_AUDITED, *_QUERIES):
             raise Refused(reports.bad_argument("There is no such job."))
@@ -79,7 +78,7 @@ class FileServerHandler(PackageHandler):
                 target=target,
                 disk=found["disk"] or resource.name,
             )
-            raise Refused(Report(code="not-online", status=_STATUS_INVALID_STATE, message=message))
+            raise Refused(Report(code="not-online", status=Win32.INVALID_STATE, message=message))
         complete = {**complete_private(self.type_info(resource.type), resource.private), **changed}
         start: Plain = {"job": name, "arguments": given, "values": complete, "mount_point": found["mount_point"]}
         start["access_lists"] = [*self._access_lists(resource).values()]

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.compat.win32 import Win32
 from cluster_cli.importers.pacemaker.formats.crm import CrmReader
 from cluster_cli.importers.pacemaker.formats.document import Document
 from cluster_cli.importers.pacemaker.formats.pcs import PcsReader
@@ -57,7 +58,7 @@ def to_cib(text: str) -> Converted:
         "smb.conf or an exports file."
     )
     reason = next(known, unknown) if text.strip() else "The input is empty."
-    raise CommandFailed(87, f"{reason} {_REMEDY}", "bad-argument")
+    raise CommandFailed(Win32.INVALID_PARAMETER, f"{reason} {_REMEDY}", "bad-argument")
 
 
 def _from_statements(text: str) -> Document:
@@ -86,7 +87,7 @@ def _from_xml(text: str, start: int) -> Converted:
     root = next((each[1] for each in _XML_ROOT.finditer(text, start) if each[1]), "")
     if root in ("crm_mon", "pacemaker-result") and "<configuration" not in text:
         reason = "This is the status that crm_mon prints; it has no parameters or constraints."
-        raise CommandFailed(87, f"{reason} {_REMEDY}", "bad-argument")
+        raise CommandFailed(Win32.INVALID_PARAMETER, f"{reason} {_REMEDY}", "bad-argument")
     closing = text.rfind(f"</{root}>")
     end = len(text) if closing < 0 else closing + len(root) + 3
     after = re.sub(r"<!--.*?(?:-->|\Z)", lambda found: "\n" * found[0].count("\n"), text[end:], flags=re.DOTALL)

@@ -10,6 +10,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.commands.creation import request_of
 from clussvc.resources.types.mirror.operations import creation
@@ -26,7 +27,6 @@ from cluster_cli.output.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState
 
 Mirror = Mapping[str, Any]
-STATUS_INVALID_STATE: Final = 5023
 STATUS_DATA_ERROR: Final = 23
 
 
@@ -66,7 +66,9 @@ def _one(session: Session, name: str) -> Mirror:
     found = session.call(requests.status(name))
     if len(found) > 1:
         names = ", ".join(each["name"] for each in found)
-        raise CommandFailed(87, f"Group '{name}' has several mirrored disks. Name one of: {names}.", "bad-argument")
+        raise CommandFailed(
+            Win32.INVALID_PARAMETER, f"Group '{name}' has several mirrored disks. Name one of: {names}.", "bad-argument"
+        )
     return found[0]
 
 
@@ -152,7 +154,7 @@ def verify(session: Session, group: str, repair: bool) -> Screen:
     name = mirror["name"]
     if not _is_in_sync(mirror):
         message = f"'{name}' cannot be verified until it is online and in sync. See: cluster mirror list"
-        raise CommandFailed(STATUS_INVALID_STATE, message, "not-in-sync")
+        raise CommandFailed(Win32.INVALID_STATE, message, "not-in-sync")
     request = f"{'repair' if repair else 'verify'}-{time.time_ns() // 1_000_000}"
     session.change(api.resource.set_private(name, [assigned("Verify", request)], []))
     screen = _wait(session, name, lambda each: not each["verifying"] and _is_in_sync(each))
@@ -191,7 +193,7 @@ def replace_disk(session: Session, group: str, node: str, disk: str, network: st
     may_have_data = old["in_sync"] or (mirror["size_bytes"] and not kept["in_sync"])
     if may_have_data and mirror["state"] != "Online" and not found["has_data"]:
         problem = f"'{mirror['name']}' is not online, so its data would not be copied to {disk}"
-        raise CommandFailed(STATUS_INVALID_STATE, f"{problem}. Start the group first, on {kept['node']}.", "not-online")
+        raise CommandFailed(Win32.INVALID_STATE, f"{problem}. Start the group first, on {kept['node']}.", "not-online")
     address = old["address"] if is_same_node and not network else found["address"]
     values = [
         assigned("Disks", [f"{kept['node']}={kept['disk']}", f"{node}={disk}"]),
@@ -217,7 +219,7 @@ def _end_to_replace(mirror: Mirror, node: str) -> Mapping[str, Any]:
     candidates = own or [each for each in ends if not each["in_sync"]]
     if len(candidates) != 1:
         raise CommandFailed(
-            STATUS_INVALID_STATE,
+            Win32.INVALID_STATE,
             f"{node} is not a node of '{name}', and can only take the place of one that is out of sync. Stop the node "
             "that it is to replace, and repeat the command.",
             "not-in-sync",
@@ -225,8 +227,8 @@ def _end_to_replace(mirror: Mirror, node: str) -> Mapping[str, Any]:
     old: Mapping[str, Any] = candidates[0]
     if old["in_sync"] and not all(each["in_sync"] for each in ends):
         problem = f"The disk of {old['node']} is the only one with all data of '{name}'"
-        raise CommandFailed(STATUS_INVALID_STATE, f"{problem}. Wait until the other one is in sync.", "not-in-sync")
+        raise CommandFailed(Win32.INVALID_STATE, f"{problem}. Wait until the other one is in sync.", "not-in-sync")
     if old["role"] == "owner":
         move = shlex.join(["cluster", "group", "move", mirror["group"]])
-        raise CommandFailed(STATUS_INVALID_STATE, f"'{name}' is mounted on {node}. Move it first: {move}", "is-owner")
+        raise CommandFailed(Win32.INVALID_STATE, f"'{name}' is mounted on {node}. Move it first: {move}", "is-owner")
     return old

@@ -15,6 +15,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.mirror import requests
 from clussvc.resources.types.mirror.values import FIRST_PORT, MIRROR_REPLICA, MIRRORED_DISK, format_size
@@ -39,7 +40,7 @@ class MirrorRequest:
 
 
 def _bad(message: str) -> Failed:
-    return Failed(87, message, "bad-argument")
+    return Failed(Win32.INVALID_PARAMETER, message, "bad-argument")
 
 
 def check_disks(cluster: Cluster, disks: Mapping[str, str], **question: Any) -> Sequence[Mapping[str, Any]]:
@@ -50,7 +51,11 @@ def check_disks(cluster: Cluster, disks: Mapping[str, str], **question: Any) -> 
         for problem in each["problems"]:
             nodes_with.setdefault(problem.rstrip("."), []).append(each["node"])
     if problems := [f"On {' and '.join(nodes)}, {problem}." for problem, nodes in nodes_with.items()]:
-        raise Failed(87, "\n".join(["The disk cannot be mirrored; nothing was changed.", *problems]), "bad-disk")
+        raise Failed(
+            Win32.INVALID_PARAMETER,
+            "\n".join(["The disk cannot be mirrored; nothing was changed.", *problems]),
+            "bad-disk",
+        )
     return found
 
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import Change
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Aborted, Cluster, Failed
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
 from clussvc.operations.run import Run
@@ -233,7 +234,7 @@ def move_data_out(run: Run, paths: Mapping[str, str]) -> None:
     database = database_of(run)
     record = Record(database, ADOPTION_RECORD)
     if database.term != record["term"]:
-        raise Aborted(1, _not_primary(database, record))
+        raise Aborted(Win32.INVALID_FUNCTION, _not_primary(database, record))
     database.job(record["node"], "adoption.move_out", **paths)
     set_outcome(
         run,

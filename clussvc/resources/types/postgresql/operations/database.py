@@ -9,6 +9,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.operations.kind import Planner
 from clussvc.operations.run import Run
@@ -100,7 +101,7 @@ def require_release(cluster: Cluster) -> None:
     """Fail if the answering node lacks the API object PostgreSQL."""
     if cluster.call(api.cluster.version()).get("level_max", 0) < 2:
         message = "The answering node runs an earlier release, which does not support this command."
-        raise Failed(50, message, "not-supported")
+        raise Failed(Win32.NOT_SUPPORTED, message, "not-supported")
 
 
 def refuse_during_upgrade(database: Database) -> None:
@@ -112,4 +113,4 @@ def refuse_during_upgrade(database: Database) -> None:
 
 def usage_error(message: str) -> Failed:
     """Return the error for arguments that do not fit together."""
-    return Failed(87, message, "bad-argument")
+    return Failed(Win32.INVALID_PARAMETER, message, "bad-argument")

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from clussvc import api
 from clussvc.api.requests import StartType
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Failed
 from clussvc.operations.jobs import JobFailed
 from clussvc.operations.kind import Plan
@@ -70,7 +71,9 @@ class Findings:
 def require_force(risks: Sequence[str], *, force: bool) -> None:
     """Fail if there are risks that the user has not accepted."""
     if risks and not force:
-        raise Failed(1223, f"{' '.join(risks)} Nothing was changed; add --force to do it anyway.", "needs-force")
+        raise Failed(
+            Win32.CANCELLED, f"{' '.join(risks)} Nothing was changed; add --force to do it anyway.", "needs-force"
+        )
 
 
 def set_outcome(run: Run, data: Mapping[str, Any], *lines: str) -> None:

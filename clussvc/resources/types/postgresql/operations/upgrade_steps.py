@@ -16,6 +16,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from clussvc import api
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Aborted, Failed
 from clussvc.operations.run import Run
 from clussvc.replication.operations.replica_set import failure, start_time
@@ -80,7 +81,9 @@ def convert_data(run: Run, _: None) -> None:
 
 def _require_same_term(database: Database, record: Record, *, is_stopped: bool = False) -> None:
     if database.term != record["term"] or (is_stopped and database.started_groups):
-        raise Aborted(1, f"{database.group} was started or failed over during the upgrade.", "upgrade-failed")
+        raise Aborted(
+            Win32.INVALID_FUNCTION, f"{database.group} was started or failed over during the upgrade.", "upgrade-failed"
+        )
 
 
 def abandon_upgrade(run: Run, _: None) -> None:
@@ -123,7 +126,7 @@ def exchange_data(run: Run, _: None) -> None:
         code = _exchange_on(database, record, node, record["use"], is_primary=True)
     except Failed as failed:
         if failed.code == "data-outdated":
-            raise Aborted(1, failed.message, "upgrade-failed") from failed
+            raise Aborted(Win32.INVALID_FUNCTION, failed.message, "upgrade-failed") from failed
         raise
     discard = {"Discard": code} if code else {}  # Unlogged tables are emptied at every restart.
     run.change(database.change_of({"ProgramFolder": _target(record)["programs"], **discard}))

@@ -6,13 +6,13 @@ import json
 from collections.abc import Mapping
 from typing import Any, Final
 
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.shares import requests
 
 Server = Mapping[str, Any]
 """A File Server as ``FileServer.describe`` returns it."""
 POLL_INTERVAL_S: Final = 0.2
-STATUS_INVALID_STATE: Final = 5023
 _STATUS_BY_CODE: Final = {
     "bad-argument": 87,
     "bad-property": 87,
@@ -29,17 +29,19 @@ _STATUS_BY_CODE: Final = {
 
 def failure(server: Server, code: str, text: str) -> Failed:
     """Return the failure for an error of a job."""
-    return Failed(_STATUS_BY_CODE.get(code, STATUS_INVALID_STATE), f"{server['name']}: {text}.", code)
+    return Failed(_STATUS_BY_CODE.get(code, Win32.INVALID_STATE), f"{server['name']}: {text}.", code)
 
 
 def find_server(cluster: Cluster, name: str) -> Server:
     """Return the File Server with that name, or the only one in that group. Raises Failed."""
     servers = cluster.call(requests.describe(name)) if name else []
     if not servers:
-        raise Failed(87, "Name a File Server or its group.", "bad-argument")
+        raise Failed(Win32.INVALID_PARAMETER, "Name a File Server or its group.", "bad-argument")
     if servers[1:]:
         names = ", ".join(server["name"] for server in servers)
-        raise Failed(87, f"Group '{name}' has several File Servers. Name one of: {names}.", "bad-argument")
+        raise Failed(
+            Win32.INVALID_PARAMETER, f"Group '{name}' has several File Servers. Name one of: {names}.", "bad-argument"
+        )
     return servers[0]
 
 

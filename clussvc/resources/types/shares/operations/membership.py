@@ -13,6 +13,7 @@ from typing import Any, Final
 from clussvc import api
 from clussvc.api.requests import Change, plain
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.model.operations import OPERATIONS_LEVEL
 from clussvc.operations import waits
 from clussvc.operations.cluster import Aborted, Cluster, Failed, WaitState
@@ -112,10 +113,10 @@ def _locked_server(cluster: Planner, name: str) -> Server:
 
 def _require_user(user: str, what: str) -> None:
     if not user:
-        raise Failed(87, f"Give {what}.", "bad-argument")
+        raise Failed(Win32.INVALID_PARAMETER, f"Give {what}.", "bad-argument")
     if "%" in user or not user.isprintable():
         message = "Give only the name of the user. The password is read from a prompt, a pipe or --password-file."
-        raise Failed(87, message, "bad-argument")
+        raise Failed(Win32.INVALID_PARAMETER, message, "bad-argument")
 
 
 def _check_nodes(cluster: Cluster, server: Server) -> list[str]:

@@ -9,6 +9,7 @@ from typing import Any
 from clussvc import api
 from clussvc.api.requests import Change
 from clussvc.api.support.arguments import assigned
+from clussvc.compat.win32 import Win32
 from clussvc.operations.cluster import Cluster, Failed
 from clussvc.resources.types.shares import requests
 from clussvc.resources.types.shares.operations.jobs import Server, failure
@@ -30,7 +31,9 @@ def wanted_values(cluster: Cluster, server: Server, given: Mapping[str, Any]) ->
     """Return the properties after the join: as given, or else as they are. Raises Failed."""
     values = values_of(server) | {name: value for name, value in given.items() if value}
     if not values.get("Domain"):
-        raise Failed(87, "Name the domain with --domain, such as --domain ad.example.com.", "bad-argument")
+        raise Failed(
+            Win32.INVALID_PARAMETER, "Name the domain with --domain, such as --domain ad.example.com.", "bad-argument"
+        )
     if not values.get("ComputerName"):
         values["ComputerName"] = next(
             (each["Name"] for each in server["network_names"] if each["Name"]), server["group"]
