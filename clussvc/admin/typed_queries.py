@@ -1,0 +1,48 @@
+"""Node queries whose question and answer are dataclasses. Their field names are the keys on the wire."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+from clussvc.api.requests import Plain
+from clussvc.operations.typed_state import from_json, to_json
+from clussvc.ports import ClusterAccess
+
+Q = TypeVar("Q")
+A = TypeVar("A")
+
+
+@dataclass(frozen=True, slots=True)
+class NoAnswer:
+    """A node did not answer."""
+
+    reason: str
+
+
+@dataclass(frozen=True)
+class NodeTopic(Generic[Q, A]):
+    """One kind of node query, for both the asking and the answering node."""
+
+    name: str
+    question: type[Q]
+    answer: type[A]
+
+    def ask(self, access: ClusterAccess, question: Q, nodes: Sequence[str]) -> dict[str, A | NoAnswer]:
+        """Query the nodes at once, and return a result for each."""
+        if not nodes:
+            return {}
+        replies = access.inquire({"topic": self.name, **to_json(question)}, nodes)
+        return {node: self._parse(replies.get(node)) for node in nodes}
+
+    def reply(self, question: Mapping[str, Any], answer: Callable[[Q], A]) -> Plain:
+        """Answer a question that has arrived."""
+        return to_json(answer(from_json(self.question, question)))
+
+    def _parse(self, reply: Mapping[str, Any] | None) -> A | NoAnswer:
+        if reply is None:
+            return NoAnswer("it is unknown")
+        if "silent" in reply:
+            return NoAnswer(reply["silent"])
+        return from_json(self.answer, reply)
