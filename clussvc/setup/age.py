@@ -3,6 +3,8 @@
 A file has a text header and a binary payload. The header holds a random file key, encrypted with a key that scrypt
 derives from the passphrase, and ends with a MAC. The payload is a nonce and a series of ChaCha20-Poly1305 chunks. Each
 chunk's nonce has its number and marks the last one, so a truncated file is detected.
+
+docs/decisions/resource-types.md explains why the library pyrage is not used.
 """
 
 from __future__ import annotations

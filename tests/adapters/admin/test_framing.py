@@ -1,14 +1,17 @@
-"""Pins the hand-written Pyro5 framing of ``PlainChannel`` to the installed library.
+"""Pins the hand-written Pyro5 framing of ``PlainChannel``, and the private methods we use, to the installed library.
 
 If a new version of Pyro5 changes its wire format, these tests fail, and ``clussvc/admin/transport.py`` must follow.
 """
 
 import datetime
+import inspect
 import socket
 
+import Pyro5.client
 import Pyro5.errors
 import Pyro5.protocol
 import Pyro5.serializers
+import Pyro5.server
 import pytest
 
 from clussvc.admin.transport import CallRejected, PlainChannel, ProxyChannel
@@ -64,3 +67,18 @@ def test_an_exception_from_the_library_is_recognised():
 
     with pytest.raises(CallRejected, match=r"^no such object$"):
         call(PlainChannel, answer)
+
+
+def test_the_private_methods_keep_their_signatures():
+    daemon = Pyro5.server.Daemon
+
+    assert str(inspect.signature(Pyro5.client.Proxy._pyroRelease)) == "(self)"
+    assert str(inspect.signature(daemon._handshake)) == "(self, conn, denied_reason=None)"
+    assert str(inspect.signature(daemon._sendExceptionResponse)) == (
+        "(self, connection, seq, serializer_id, exc_value, tbinfo, flags=0, annotations=None)"
+    )
+
+
+def test_the_library_reports_errors_through_the_method_that_we_override():
+    """Otherwise clients would get the service's tracebacks."""
+    assert "_sendExceptionResponse" in Pyro5.server.Daemon.handleRequest.__code__.co_names
