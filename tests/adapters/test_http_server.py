@@ -8,6 +8,8 @@ import pytest
 
 from clussvc.http_server import HttpServer, Limits, Response
 
+pytestmark = pytest.mark.suite("loopback")
+
 LIMITS = Limits(connections=16, head_bytes=1_000, body_bytes=100, receive_s=30, keep_alive=True)
 
 

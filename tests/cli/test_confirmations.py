@@ -16,6 +16,8 @@ from cluster_cli.output import impact
 from cluster_cli.session import CommandFailed, Session
 from tests.cli.configuration.test_restore import cluster
 
+pytestmark = pytest.mark.suite("loopback")
+
 __all__ = ["cluster"]
 
 CANCELLED = 1223 & 0xFF

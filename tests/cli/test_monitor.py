@@ -25,6 +25,8 @@ from cluster_cli.monitor.layout import Cursor, MonitorData, cut, page, wrapped
 from tests.adapters.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
 
+pytestmark = pytest.mark.suite("loopback")
+
 DOWN, UP, RIGHT = b"\x1bOB", b"\x1bOA", b"\x1bOC"
 PROGRAM = ("-m", "cluster_cli.main")
 RARELY_POLLING = (

@@ -13,6 +13,8 @@ from cluster_cli.lab.lab import Probe, eventually
 from cluster_cli.lab.probe import longest_gap
 from tests.lab.cluster import Cluster
 
+pytestmark = pytest.mark.suite("services")
+
 ALL_ONLINE = dict.fromkeys(WEB_RESOURCES, "Online")
 
 

@@ -17,6 +17,8 @@ from tests.cluster.timing import LONG_LEASE
 from tests.lab.cluster import Cluster
 from tests.lab.session_client import SERVER, SessionClient
 
+pytestmark = [pytest.mark.suite("services"), pytest.mark.safety]
+
 GROUP = "SESSIONS"
 ADDRESS = f"{NETWORK}.210"
 PORT = 8080

@@ -16,7 +16,7 @@ from tests.cluster.test_suspension_faults import GROUP, WRITER, Scene
 from tests.cluster.test_suspension_faults import scene as scene
 from tests.lab.cluster import Cluster
 
-pytestmark = needs_freezer
+pytestmark = [needs_freezer, pytest.mark.safety]
 
 
 def test_the_service_releases_for_a_stopped_monitor(cluster: Cluster) -> None:

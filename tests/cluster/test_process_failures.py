@@ -16,6 +16,8 @@ from cluster_cli.lab.lab import VIP, Node, eventually
 from tests.cluster.timing import LONG_LEASE, restore_timing
 from tests.lab.cluster import Cluster
 
+pytestmark = pytest.mark.suite("services")
+
 
 @pytest.mark.parametrize("program", [WEB_SERVER, WORKER])
 def test_a_process_that_dies_is_restarted_in_place(cluster: Cluster, program: Path) -> None:

@@ -23,7 +23,7 @@ from tests.adapters.resources.suspending import needs_freezer
 from tests.adapters.resources.types.disk.machine import needs_loops
 from tests.lab.cluster import Cluster
 
-pytestmark = [needs_freezer, needs_loops]
+pytestmark = [needs_freezer, needs_loops, pytest.mark.safety]
 GROUP, WRITER = "PATIENT", "PATIENT Writer"
 
 

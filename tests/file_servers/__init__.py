@@ -1,1 +1,3 @@
 """Long tests of file servers."""
+
+SUITE = "file-servers"

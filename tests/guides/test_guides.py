@@ -20,7 +20,12 @@ def runner(pytestconfig):
     runner.close()
 
 
-@pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
+def guide_case(guide):
+    marks = pytest.mark.suite("services") if guide.path.stem == "quickstart" else ()
+    return pytest.param(guide, marks=marks, id=guide.path.stem)
+
+
+@pytest.mark.parametrize("guide", [guide_case(guide) for guide in GUIDES])
 def test_guide_works_as_written(runner, guide):
     path = f"{os.environ['PATH']}:/usr/sbin:/sbin"
     if missing := [name for name in guide.all_needs if not (usable(name, path=path) or os.path.exists(name))]:

@@ -9,6 +9,8 @@ from tests.guides.catalog import DOCS, GUIDES
 from tests.guides.markup import Checks, MarkupError, parse, split_commands
 from tests.sites.guides import SITE_GUIDES
 
+pytestmark = pytest.mark.suite("unit")
+
 NOT_GUIDES = {
     "how-to/ansible.md",
     "how-to/mirrored-disk.md",

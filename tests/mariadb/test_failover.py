@@ -2,9 +2,11 @@
 
 import signal
 
+import pytest
+
 from tests.mariadb.support import NEEDS_MARIADB, running_database
 
-pytestmark = NEEDS_MARIADB
+pytestmark = [pytest.mark.suite("services"), NEEDS_MARIADB, pytest.mark.safety]
 
 
 def test_a_failover_loses_no_acknowledged_commit_and_the_former_primary_rejoins(directory):

@@ -8,7 +8,7 @@ import pytest
 from tests.mariadb.support import FOLDER, MOUNT_POINT, NEEDS_MARIADB
 from tests.waiting import wait_until
 
-pytestmark = NEEDS_MARIADB
+pytestmark = [NEEDS_MARIADB, pytest.mark.safety]
 WAITS = " WHERE state LIKE 'Waiting for semi-sync ACK%'"
 
 

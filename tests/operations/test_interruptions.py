@@ -28,9 +28,15 @@ def test_every_kind_has_a_scenario():
     assert {declaration_of(scenario().start()).name for scenario in SCENARIOS} == kinds
 
 
+def fault_case(scenario, fault):
+    longest = ("MajorUpgrade", "Restore", "RestoreIntoNewGroup", "RollbackOfUpgrade", "UndoOfRestore")
+    is_slow = scenario.__name__ in longest and fault.__name__ == "lose_coordinator"
+    return pytest.param(scenario, fault, marks=pytest.mark.suite("simulation") if is_slow else ())
+
+
 @pytest.mark.parametrize(
     ("scenario", "fault"),
-    [(scenario, fault) for scenario in SCENARIOS for fault in getattr(scenario, "faults", FAULTS)],
+    [fault_case(scenario, fault) for scenario in SCENARIOS for fault in getattr(scenario, "faults", FAULTS)],
 )
 def test_an_operation_survives_a_fault_at_every_request(scenario, fault):
     _, points = run_with_fault(scenario)

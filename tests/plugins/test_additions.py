@@ -97,6 +97,7 @@ def test_help_completion_and_templates_include_the_package(cluster):
         assert completion.candidates(words, str(cluster.socket)) == [offered]
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.usefixtures("_no_trials")
 def test_http_serves_the_requests_with_their_roles(cluster, journal):
     with served_api(cluster) as server:
@@ -149,6 +150,7 @@ def test_a_sample_that_would_spoil_the_scrape_is_refused(name, labels):
         gauge(name, "", 1, **labels)
 
 
+@pytest.mark.suite("adapters")
 def test_a_job_is_killed_at_its_limit(cluster, package):
     edit(package / "jobs.py", "limit_s=30", "limit_s=1")
     edit(package / "jobs.py", "    return len(", '    job.run(["sleep", "600"])\n    return len(')
@@ -167,6 +169,7 @@ def test_a_dry_run_ends_at_a_job_that_changes_something(cluster, package, journa
     assert journal.read_text() == "a\nb\nc\nd\n"
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.parametrize(
     ("code", "cause"),
     [("raise SystemExit('bye')", "bye"), ("import os; os._exit(0)", "status 0"), ("while True: pass", "longer than")],
@@ -191,6 +194,7 @@ def test_a_result_without_a_schema_leaves_only_its_package_out_of_the_document(p
     assert not [path for path in paths if "journal" in path]
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.parametrize(
     ("name", "text", "cause"),
     [
@@ -216,6 +220,7 @@ def test_a_broken_part_fails_only_the_commands_of_its_package(cluster, package, 
         assert cluster.command(line).exit_code == 0
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.usefixtures("_no_trials")
 @pytest.mark.parametrize("code", ["while True: pass", "raise SystemExit"])
 def test_a_handler_or_a_step_that_misbehaves_is_stopped(cluster, package, monkeypatch, code):
@@ -248,6 +253,7 @@ def test_a_coordinator_without_the_package_reports_it(cluster, package):
     assert "the coordinator NODE1 cannot run it. No plug-in provides Journal. Install its package" in shown
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.parametrize(
     ("topic", "module", "start", "code"),
     [
@@ -278,6 +284,7 @@ def test_only_a_check_can_name_a_type_in_place_of_a_resource(cluster):
     assert "resource-not-found" == refused.value.code
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.usefixtures("_no_trials")
 def test_a_package_leaves_other_resources_alone(cluster):
     cluster.command("cluster group create WEB --template application address=192.0.2.50/24 program=/bin/true")
@@ -327,6 +334,7 @@ def test_the_installed_command_reports_a_broken_package_in_one_line(package):
     assert done.stderr.startswith(b"Error: The plug-in 'journal'") and done.stderr.count(b"\n") == 1
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.parametrize(
     ("name", "text", "cause"),
     [

@@ -11,7 +11,12 @@ from clussvc.plugin.testing import ProviderSpec, ResourceContract
 from cluster_cli.lab.lab import Holder
 from tests.adapters.resources.types.conftest import FIRST, MACHINE, needs
 
-pytestmark = [pytest.mark.root, pytest.mark.namespaces, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [
+    pytest.mark.suite("adapters"),
+    pytest.mark.root,
+    pytest.mark.namespaces,
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+]
 
 CLIENT = """
 import socket, sys

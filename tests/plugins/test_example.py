@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.suite("services")
+
 EXAMPLE = Path(__file__).parents[2] / "examples/static-site"
 
 MISTAKES = {
@@ -78,6 +80,7 @@ def test_its_command_and_template_are_found(package):
     assert "directory" in run(package, "cluster_cli", "template", "show", "static-site").stdout
 
 
+@pytest.mark.suite("adapters")
 def test_the_contract_finds_mistakes(package):
     """The last mistake is a type that changes the system without an undo record, and still opts in to suspension."""
     module = package / "site/clussvc_static_site/resource.py"

@@ -203,6 +203,7 @@ def test_running_resources_outlast_the_removal_of_their_package(tmp_path, inspec
         TypeCatalogue().find("Gone")
 
 
+@pytest.mark.suite("cluster")
 def test_a_hook_may_raise_exit_hang_or_return_nonsense(tmp_path, inspector):
     add(tmp_path, "Erratic", PLAIN.format(name="Erratic", fields="extensible=True") + ERRATIC)
     config = world_with(declared("Erratic", extensible=True)).config
@@ -251,6 +252,7 @@ def test_the_hooks_of_a_package_work_like_those_of_built_in_types(tmp_path, insp
     assert "0 1" == (tmp_path / "data/guards").read_text()
 
 
+@pytest.mark.suite("cluster")
 def test_status_uses_cached_problems(tmp_path, inspector, monkeypatch):
     monkeypatch.setattr(problem_cache, "PAUSE_S", 0.01)
     add(tmp_path, "Erratic", PLAIN.format(name="Erratic", fields="extensible=True") + ERRATIC)

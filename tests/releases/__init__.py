@@ -1,0 +1,2 @@
+SUITE = "releases"
+SAFETY = True

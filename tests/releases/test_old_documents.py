@@ -27,6 +27,8 @@ from tests.docs import test_examples as checks
 from tests.docs.pages import code_blocks, code_spans, prose
 from tests.releases.released import RELEASES, released
 
+pytestmark = pytest.mark.suite("compatibility")
+
 API_MODULES = (
     "clussvc.admin.client",
     "clussvc.model.errors",

@@ -22,9 +22,10 @@ GAP_S_MAX = 5.0
 """A planned move takes some tenths of a second, or more on a busy host. Waiting for a lease or a person takes
 longer.
 """
+LATEST = pytest.param(RELEASES[-1], marks=pytest.mark.suite("services"))
 
 
-@pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
+@pytest.fixture(scope="module", params=[*RELEASES[:-1], LATEST], ids=lambda each: each.version)
 def release(request: pytest.FixtureRequest) -> Release:
     return request.param
 

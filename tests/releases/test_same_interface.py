@@ -14,6 +14,8 @@ import pytest
 from cluster_cli.lab.lab import REPOSITORY
 from tests.releases.released import RELEASES, released
 
+pytestmark = pytest.mark.suite("compatibility")
+
 CORRECTED_SINCE_0_2_0 = {
     # 0.2.0 ignored /template without /create, and reported that the group does not exist.
     "cluster group SQL2 /template:postgresql": 87,

@@ -22,7 +22,7 @@ from tests.cli.command_lines import random_lines
 from tests.releases.parse_lines import meaning
 from tests.releases.released import RELEASES, released
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.suite("compatibility"), pytest.mark.slow]
 
 
 def given(object_, options, *, on="", unless="", when=lambda old: True):

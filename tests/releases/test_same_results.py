@@ -25,6 +25,8 @@ from clussvc.resources.types.catalogue import built_in_declarations
 from tests.releases.released import RELEASES, released
 from tests.unit.global_update.apply import test_invariants as laws
 
+pytestmark = pytest.mark.suite("compatibility")
+
 # These programs run in the earlier releases, and must use their module names.
 OLD_NODE = """
 import sys

@@ -30,6 +30,8 @@ from tests.simulation.run import (
 from tests.simulation.shrink import shrink
 from tests.simulation.world import World
 
+pytestmark = pytest.mark.suite("simulation")
+
 REPOSITORY = Path(__file__).resolve().parents[2]
 SEEDS = range(4)
 DISK_SEEDS = range(1)
@@ -82,6 +84,7 @@ def assert_passed(result: RunResult) -> None:
     assert not result.rule, "\n".join([f"{result.rule}: {result.what}", *result.trace])
 
 
+@pytest.mark.suite("unit")
 @pytest.mark.parametrize("seed", sorted({*SEEDS, *REGRESSION_SEEDS, *FENCED_SEEDS, *PARALLEL_SEEDS, *OUTAGE_SEEDS}))
 def test_random_scenario_passes(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed)))

@@ -13,7 +13,7 @@ from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.systemd.machine import missing
 from tests.systemd.packages.network import Host, three_machines
 
-pytestmark = pytest.mark.safety
+pytestmark = [pytest.mark.suite("cluster"), pytest.mark.safety]
 
 SLEEP = "[Service]\nExecStart=sleep 1000\n"
 UNITS = {

@@ -14,7 +14,7 @@ from cluster_cli.lab.lab import eventually
 from tests.systemd.lan import boot_lan, form_cluster
 from tests.systemd.machine import missing
 
-pytestmark = pytest.mark.skipif(bool(missing()), reason=missing())
+pytestmark = [pytest.mark.suite("cluster"), pytest.mark.skipif(bool(missing()), reason=missing())]
 
 CONTROL = "Package: demo\nVersion: {}\nArchitecture: all\nMaintainer: none <none@example.com>\nDescription: demo\n"
 SERVICES = """

@@ -25,7 +25,7 @@ from tests.systemd.machine import Machine, read_if_exists
 from tests.systemd.test_generic_service import driver, service  # noqa: F401
 
 # ruff: noqa: F811
-pytestmark = pytest.mark.safety
+pytestmark = [pytest.mark.suite("cluster"), pytest.mark.safety]
 
 WORK = "[Service]\nExecStart=sleep 7777\n"
 FORKS = "[Service]\nExecStart=sh -c 'sleep 7777 & exec sleep 1000'\n"

@@ -1,33 +1,48 @@
-"""Lookup in ``members.toml``, which assigns every test to one suite."""
+"""The suite of a test: that of its closest marker ``suite``, or else the ``SUITE`` of its directory."""
 
 from __future__ import annotations
 
+import importlib
 import re
-import tomllib
+from functools import cache
 from pathlib import Path
 
-_TABLE = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
-MEMBERS: dict[str, list[str]] = _TABLE["suites"]
-SAFETY: list[str] = _TABLE["safety"]
-_SUITE_OF_ENTRY = {entry: suite for suite, entries in MEMBERS.items() for entry in entries}
-UNLISTED = "unit"
-"""The suite of a test that no entry covers, so that a new directory cannot be forgotten."""
+import pytest
+
+ROOT = Path(__file__).parents[2]
+_MARKER = re.compile(r'pytest\.mark\.suite\("([^"]*)"\)')
+_FILE_MARKER = re.compile(rf"\npytestmark = \[?\s*{_MARKER.pattern}")
 
 
-def entries_for(test: str) -> list[str]:
-    """Return the entries that would cover a test or path below ``tests``, the most specific one first."""
-    parents = [test[: separator.start()] for separator in re.finditer(r"/|::|\[", test)]
-    return [test, *reversed(parents)]
+@cache
+def directory_setting(directory: Path, name: str) -> str | bool | None:
+    """Return a constant from the nearest ``__init__.py`` that defines it."""
+    if directory == ROOT:
+        return None
+    package = importlib.import_module(".".join(directory.relative_to(ROOT).parts))
+    return getattr(package, name, directory_setting(directory.parent, name))
 
 
-def suite_of(test: str) -> str:
-    return next((_SUITE_OF_ENTRY[entry] for entry in entries_for(test) if entry in _SUITE_OF_ENTRY), UNLISTED)
+@cache
+def suites_in(file: Path) -> set[str]:
+    """Return the suites that can have tests in a file. It reads the text, because importing all files is slow."""
+    text = file.read_text()
+    suites = set(_MARKER.findall(text))
+    if not _FILE_MARKER.search(text):
+        suites.add(directory_setting(file.parent, "SUITE"))
+    return suites
 
 
-def may_contain(path: str, suite: str) -> bool:
+def may_contain(path: Path, suite: str) -> bool:
     """Return whether a file or directory can have tests of the suite."""
-    return suite_of(path) == suite or any(path in entries_for(entry) for entry in MEMBERS[suite])
+    if path.is_dir():
+        return any(suite in suites_in(file) for file in path.rglob("test_*.py"))
+    return path.match("test_*.py") and suite in suites_in(path)
 
 
-def checks_safety(test: str) -> bool:
-    return any(entry in SAFETY for entry in entries_for(test))
+def suite_of(item: pytest.Item) -> str:
+    marker = item.get_closest_marker("suite")
+    suite = marker.args[0] if marker else directory_setting(item.path.parent, "SUITE")
+    if suite not in suites_in(item.path):
+        raise pytest.UsageError(f'No suite would run {item.nodeid}; write pytest.mark.suite("{suite}") in its file.')
+    return suite

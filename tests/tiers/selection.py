@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.tiers import members
+from tests.tiers.suites import PYTEST_SUITES
 
 TESTS = Path(__file__).parents[1]
 FAST = ("unit", "scenarios", "docs", "packets", "test_lint.py", "test_layers.py")
@@ -18,14 +19,14 @@ ROOT_ONLY = ("cluster", "guides", "systemd", "postgresql", "mariadb", "sites", "
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--suite", choices=members.MEMBERS, help="run only the tests of this suite")
+    parser.addoption("--suite", choices=PYTEST_SUITES, help="run only the tests of this suite")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Save the time to import the files of other suites."""
     suite = config.getoption("--suite")
     if suite and TESTS in collection_path.parents:
-        return not members.may_contain(collection_path.relative_to(TESTS).as_posix(), suite) or None
+        return not members.may_contain(collection_path, suite) or None
     return None
 
 
@@ -54,7 +55,7 @@ def _rank(item: pytest.Item, sharing: set[Path]) -> int:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Add markers and groups, and start the longest groups first so that all workers finish together."""
     if suite := config.getoption("--suite"):
-        items[:] = [item for item in items if members.suite_of(_name(item)) == suite]
+        items[:] = [item for item in items if members.suite_of(item) == suite]
     sharing = {item.path for item in items if "shared_cluster" in item.fixturenames}
     for item in items:
         if _top_directory(item) not in FAST:
@@ -63,7 +64,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker(pytest.mark.root)
         if _name(item).startswith(SERVERS):
             item.add_marker(pytest.mark.servers)
-        if members.checks_safety(_name(item)):
+        if members.directory_setting(item.path.parent, "SAFETY"):
             item.add_marker(pytest.mark.safety)
         item.add_marker(pytest.mark.xdist_group(_group(item, sharing)))
     items.sort(key=lambda item: _rank(item, sharing))

@@ -12,7 +12,7 @@ WORKERS_MAX = 8
 
 @dataclass(frozen=True)
 class Suite:
-    """One row of the summary. Without a ``script``, it consists of the tests that ``members.toml`` lists for it."""
+    """One row of the summary. Without a ``script``, it consists of the tests whose directory or marker names it."""
 
     name: str
     tier: str
@@ -72,6 +72,7 @@ SUITES = (
     _sweep("soak", "ten thousand simulator seeds", "script/soak"),
     _sweep("torture", "half an hour of faults in five real nodes", "script/torture"),
 )
+PYTEST_SUITES = tuple(suite.name for suite in SUITES if not suite.script)
 
 
 def select(name: str) -> list[Suite]:

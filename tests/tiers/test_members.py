@@ -1,43 +1,44 @@
-"""Every test and every test script belongs to a suite, and the table names nothing that has gone."""
+"""Every test and every test script belongs to a suite that runs it."""
 
-import re
-from pathlib import Path
+import pytest
 
-from tests.releases.released import RELEASES
 from tests.tiers import members
-from tests.tiers.suites import SUITES, select
+from tests.tiers.suites import PYTEST_SUITES, SUITES
 
-TESTS = Path(__file__).parents[1]
-ENTRIES = [entry for entries in members.MEMBERS.values() for entry in entries]
-
-
-def exists(entry):
-    file, _, test = entry.partition("::")
-    path, function = TESTS / file, test.partition("[")[0]
-    return path.exists() and (not function or re.search(rf"(?m)^def {function}\(", path.read_text()))
+TESTS = members.ROOT / "tests"
 
 
-def test_entries_exist_and_are_listed_once():
-    assert [entry for entry in (*ENTRIES, *members.SAFETY) if not exists(entry)] == []
-    assert sorted(ENTRIES) == sorted(set(ENTRIES))
+def test_every_file_names_only_suites_that_collect_it(pytestconfig):
+    uncollected = {members.ROOT / name for name in pytestconfig.getini("norecursedirs")}
+    scripted = {suite.name for suite in SUITES if suite.script}
+
+    for file in TESTS.rglob("test_*.py"):
+        possible = scripted if uncollected.intersection(file.parents) else set(PYTEST_SUITES)
+        assert members.suites_in(file) <= possible, file
 
 
-def test_all_runs_every_listed_suite_and_every_test_script():
-    scripts = {f"script/{path.name}" for path in TESTS.parent.glob("script/test-*")}
+def test_every_test_script_has_a_suite():
+    scripts = {f"script/{path.name}" for path in members.ROOT.glob("script/test-*")}
 
-    assert {suite.name for suite in select("all") if not suite.script} == set(members.MEMBERS)
     assert scripts <= {suite.script[0] for suite in SUITES if suite.script}
 
 
-def test_the_system_tier_upgrades_the_latest_release():
-    upgrade = f"releases/test_rolling_upgrade.py::test_a_rolling_upgrade_under_load[{RELEASES[-1].version}]"
+def test_a_directory_inherits_its_settings():
+    assert members.directory_setting(TESTS / "cluster/quorum", "SUITE") == "cluster"
+    assert members.directory_setting(TESTS / "cluster/resources", "SUITE") == "services"
+    assert members.directory_setting(TESTS / "adapters/monitor/logs", "SAFETY")
+    assert not members.directory_setting(TESTS / "adapters", "SAFETY")
 
-    assert members.suite_of(upgrade) == "services"
+
+def test_a_suite_imports_only_its_own_files():
+    assert members.suites_in(TESTS / "adapters/service/test_failover.py") == {"loopback"}
+    assert members.suites_in(TESTS / "guides/test_guides.py") == {"guides", "services"}
+    assert members.may_contain(TESTS / "adapters", "loopback")
+    assert not members.may_contain(TESTS / "cluster", "unit")
 
 
-def test_the_most_specific_entry_wins():
-    assert members.suite_of("adapters/service/test_failover.py::test_new[a/b]") == "loopback"
-    assert members.suite_of("cluster/test_new.py::test_new") == "cluster"
-    assert members.suite_of("cluster_new/test_new.py::test_new") == "unit"
-    assert members.may_contain("adapters", "loopback")
-    assert not members.may_contain("cluster", "unit")
+def test_a_marker_that_the_file_does_not_spell_out_is_refused(request):
+    request.applymarker(pytest.mark.suite.with_args("cluster"))
+
+    with pytest.raises(pytest.UsageError, match="No suite would run"):
+        members.suite_of(request.node)

@@ -13,6 +13,8 @@ from tests.tiers.runner import run_suites
 from tests.tiers.suites import Suite
 from tests.tiers.summary import summary
 
+pytestmark = pytest.mark.suite("loopback")
+
 SYSTEM = Suite("example", "system", "", has_deadlines=True)
 CONFTEST = """
 pytest_plugins = ("tests.tiers.recording", "tests.tiers.isolation")

@@ -1,1 +1,3 @@
 """Torture test (Jepsen-style): a real cluster under real faults, checked against recorded histories."""
+
+SAFETY = True

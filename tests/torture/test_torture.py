@@ -21,6 +21,8 @@ from tests.torture.machines import Supervisor
 from tests.torture.overlaps import check_overlaps, read_lines
 from tests.torture.run import check_registers
 
+pytestmark = pytest.mark.suite("cluster")
+
 LIMIT_S = 900
 """The run itself takes a minute. Forming the cluster takes longer on a busy machine."""
 

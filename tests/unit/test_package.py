@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.suite("compatibility")
+
 ROOT = Path(__file__).resolve().parents[2]
 PARTS = ("clussvc", "cluster_cli", "resource_scripts", "docs", "packaging")
 FILES = ("pyproject.toml", "README.md", "CHANGELOG.md")

@@ -18,6 +18,8 @@ from clussvc.membership.connectivity import LinkStatus
 from clussvc.model.ids import NodeId
 from tests.waiting import wait_until
 
+pytestmark = pytest.mark.suite("services")
+
 TIMEOUT_S = 10.0
 CLONE_NEWNET = 0x40000000
 NAME = "watched"

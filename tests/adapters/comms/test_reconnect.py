@@ -14,6 +14,8 @@ from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
 from cluster_cli.lab.lab import Lab, eventually
 
+pytestmark = pytest.mark.suite("services")
+
 TIMEOUT_S = 30.0
 PEERS = {NodeId(number): (f"192.0.2.{number}",) for number in range(1, 5)}
 

@@ -1,1 +1,3 @@
 """The configuration database."""
+
+SUITE = "unit"

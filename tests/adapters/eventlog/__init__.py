@@ -1,1 +1,3 @@
 """Tests of the service log."""
+
+SUITE = "loopback"

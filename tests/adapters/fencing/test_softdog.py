@@ -19,10 +19,13 @@ from clussvc.fencing.watchdog import Watchdog
 DEVICE = Path("/dev/watchdog0")
 STATE = Path("/sys/class/watchdog/watchdog0/state")
 
-pytestmark = pytest.mark.skipif(
-    "CLUSSVC_EMULATED" not in os.environ,
-    reason="a watchdog may reset the machine; script/test-kernels has one to spare",
-)
+pytestmark = [
+    pytest.mark.suite("adapters"),
+    pytest.mark.skipif(
+        "CLUSSVC_EMULATED" not in os.environ,
+        reason="a watchdog may reset the machine; script/test-kernels has one to spare",
+    ),
+]
 
 
 @pytest.fixture

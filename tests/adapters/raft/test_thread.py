@@ -14,6 +14,8 @@ from clussvc.consensus.raft.thread import RaftThread
 from clussvc.consensus.raft.values import Outcome, OutcomeKind, RaftSettings
 from clussvc.model.errors import ClusterError
 
+pytestmark = pytest.mark.suite("loopback")
+
 SETTINGS = RaftSettings(election_timeout_ms=600, heartbeat_ms=100, compaction_entries=100)
 LIMIT_S = 30.0
 

@@ -13,6 +13,8 @@ from tests.adapters.service.test_daemon import Machine, token_for
 from tests.ports import free_port
 from tests.waiting import wait_until
 
+pytestmark = pytest.mark.suite("loopback")
+
 SERVER = """
 import os, socket, sys
 with socket.create_server(("127.0.0.1", int(sys.argv[1]))) as listener:

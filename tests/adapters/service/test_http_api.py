@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from contextlib import ExitStack
 
+import pytest
+
 from clussvc import api
 from clussvc.admin.client import connect
 from clussvc.api.support.arguments import assigned
@@ -14,7 +16,7 @@ from tests.cli.http_api.support import curl, curl_argv, json_body
 from tests.ports import free_port
 from tests.waiting import wait_until
 
-pytestmark = needs(curl="curl")
+pytestmark = [pytest.mark.suite("loopback"), needs(curl="curl")]
 
 
 def send(machine, request, **options):

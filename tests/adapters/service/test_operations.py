@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import pytest
+
 from clussvc import api
 from clussvc.admin.client import connect
 from clussvc.admin.operations.client import follow, perform
 from clussvc.api.support.arguments import assigned
 from tests.adapters.service.test_failover import nodes  # noqa: F401 -- a fixture
 from tests.waiting import wait_until
+
+pytestmark = pytest.mark.suite("loopback")
 
 SCRIPT = """
 import os, time

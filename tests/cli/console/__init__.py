@@ -1,1 +1,3 @@
 """Browser tests of the web console against the fake cluster."""
+
+SUITE = "console"

@@ -19,6 +19,8 @@ from tests.lab import browser
 from tests.lab.browser import choose, confirm, expect_text, open_page, press, save
 from tests.operations.fake_machines import FakeMachines
 
+pytestmark = pytest.mark.suite("services")
+
 
 def values(console, *words):
     return {each["name"]: each["value"] for each in console.query(*words)}

@@ -6,6 +6,10 @@ import json
 import subprocess
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.suite("services")
+
 PROGRAM = """
 import ssl, sys
 from generated import AuthenticatedClient, models

@@ -20,6 +20,8 @@ from tests.cli.fake_access import NODES, FakeAccess
 from tests.cli.http_api.support import served_api
 from tests.operations.fake_machines import FakeMachines
 
+pytestmark = pytest.mark.suite("services")
+
 EXAMPLES = int(os.environ.get("HTTP_API_EXAMPLES", "4"))
 """Per route. Raise it for a longer search."""
 NAMES = {"Group": "WEB", "Resource": "app", "Node": "NODE2", "ResourceType": "Generic Application"}

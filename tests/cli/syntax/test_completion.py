@@ -18,6 +18,8 @@ from cluster_cli.completion.names import FileNames
 from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.cli.fake_access import FakeAccess
 
+pytestmark = pytest.mark.suite("loopback")
+
 FILES = REPOSITORY / "packaging" / "completion"
 SHELLS = {
     "bash --norc -i": f"source {FILES}/cluster",

@@ -6,7 +6,11 @@ Commands that create, stop, evict or clean up a node, change the quorum or delet
 import shlex
 from pathlib import Path
 
+import pytest
+
 from cluster_cli.lab.cluster import run_cli
+
+pytestmark = pytest.mark.suite("services")
 
 
 def test_every_line_of_a_cluster_exe_script_succeeds(cluster):

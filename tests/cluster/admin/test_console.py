@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import subprocess
 
+import pytest
+
 from cluster_cli.console import main
 from cluster_cli.lab.lab import eventually
 from tests.adapters.resources.types.conftest import needs
 
-pytestmark = needs(curl="curl")
+pytestmark = [pytest.mark.suite("services"), needs(curl="curl")]
 
 
 def test_authentication_and_roles(cluster, tmp_path):

@@ -23,6 +23,7 @@ from tests.lab.commit_client import PROGRAMS
 from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
 
 pytestmark = [
+    pytest.mark.suite("console"),
     needs(chromium_headless_shell=browser.CHROMIUM, curl="curl"),
     pytest.mark.skipif(not (PROGRAMS / "postgres").exists(), reason="needs the package postgresql"),
 ]

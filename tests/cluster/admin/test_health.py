@@ -3,8 +3,12 @@
 import subprocess
 import sys
 
+import pytest
+
 from cluster_cli.lab.cluster import GROUP, run_cli
 from cluster_cli.lab.lab import eventually
+
+pytestmark = pytest.mark.suite("services")
 
 SQUATTER = "import socket, sys; s = socket.create_server(('', 80)); print(flush=True); sys.stdin.read()"
 

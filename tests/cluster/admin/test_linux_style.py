@@ -11,6 +11,8 @@ from cluster_cli.lab.lab import VIP, eventually
 from cluster_cli.main import main
 from cluster_cli.verbs.errors import ExitCode
 
+pytestmark = pytest.mark.suite("services")
+
 
 @pytest.fixture
 def run(cluster):

@@ -5,6 +5,10 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.suite("services")
+
 PROGRAM = """
 import sys, Pyro5.api
 directory, address = sys.argv[1:]

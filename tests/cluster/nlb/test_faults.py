@@ -21,6 +21,8 @@ from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
 from tests.lab.nlb_farm import FARM, VIP, Farm, open_farm
 
+pytestmark = [pytest.mark.suite("services"), pytest.mark.safety]
+
 HOSTS: Final = ("NODE1", "NODE2", "NODE3")
 DROP_HEARTBEATS: Final = (
     "add table bridge lossy; add chain bridge lossy pass { type filter hook forward priority 0; };"

@@ -12,6 +12,8 @@ from tests.cluster.consistent import ConsistentCluster
 from tests.cluster.timing import LONG_LEASE
 from tests.lab.cluster import Cluster
 
+pytestmark = pytest.mark.suite("services")
+
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Cluster]:

@@ -21,6 +21,8 @@ from cluster_cli.lab.cluster import GROUP, GroupState
 from cluster_cli.lab.lab import Node, eventually
 from tests.lab.cluster import Cluster
 
+pytestmark = pytest.mark.suite("services")
+
 AGENT = r"""#!/bin/sh
 # Test fence agent. plug is the power strip's directory, and ip is the machine's name.
 while IFS= read -r line; do

@@ -14,6 +14,8 @@ from cluster_cli.lab.cluster import GROUP, WORKER
 from cluster_cli.lab.lab import VIP, Node, eventually
 from tests.lab.cluster import Cluster
 
+pytestmark = pytest.mark.suite("services")
+
 PORT = 3343
 needs_nft = pytest.mark.skipif(
     shutil.which("nft", path=f"{os.environ.get('PATH', '')}:/usr/sbin") is None,

@@ -18,10 +18,15 @@ from tests.cluster.timing import restore_timing
 from tests.lab.cluster import Cluster
 from tests.lab.commit_client import PROGRAMS, CommitClient, allow_client, run_query
 
-pytestmark = pytest.mark.skipif(
-    not Path("/usr/lib/postgresql").is_dir() or shutil.which("mkfs.ext4") is None or not os.path.exists("/dev/loop0"),
-    reason="needs the packages postgresql and e2fsprogs, and loop devices",
-)
+pytestmark = [
+    pytest.mark.skipif(
+        not Path("/usr/lib/postgresql").is_dir()
+        or shutil.which("mkfs.ext4") is None
+        or not os.path.exists("/dev/loop0"),
+        reason="needs the packages postgresql and e2fsprogs, and loop devices",
+    ),
+    pytest.mark.safety,
+]
 
 ADDRESS = f"{NETWORK}.201"
 DATA = "/run/SQL/data"

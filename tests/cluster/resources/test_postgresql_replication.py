@@ -31,7 +31,7 @@ from tests.lab.commit_client import PROGRAMS, PgbenchLoad, as_postgres
 from tests.lab.replicated_database import ADDRESS, FAULTS, MOUNT_POINT
 from tests.waiting import wait_until
 
-pytestmark = NEEDS_POSTGRESQL
+pytestmark = [pytest.mark.suite("cluster"), NEEDS_POSTGRESQL, pytest.mark.safety]
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,12 @@ def test_new_replicas_get_the_existing_data(database):
     wait_for_status(database, "The replica on NODE3 streams timeline")
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+def fault_case(fault):
+    marks = pytest.mark.suite("services") if fault in ("cable", "crash", "move") else ()
+    return pytest.param(fault, marks=marks)
+
+
+@pytest.mark.parametrize("fault", [fault_case(fault) for fault in FAULTS])
 def test_no_acknowledged_commit_is_lost(database, fault):
     """All replicas also return to being in sync without intervention."""
     load = PgbenchLoad(database.lab, ADDRESS, rate_hz=20)

@@ -15,6 +15,8 @@ from tests.cluster.resources.test_promoted_agents import must
 from tests.cluster.timing import LONG_LEASE
 from tests.waiting import wait_until
 
+pytestmark = [pytest.mark.suite("cluster"), pytest.mark.safety]
+
 PAGE = Path(__file__).parents[3] / "docs/plugins/replication.md"
 SERVER = Path(__file__).with_name("journal_server.py")
 CLIENT = """

@@ -22,6 +22,8 @@ from tests.lab.replicated_database import GROUP, Database
 from tests.mariadb import support as mariadb
 from tests.waiting import wait_until
 
+pytestmark = [pytest.mark.suite("cluster"), pytest.mark.safety]
+
 SCRIPT = f"""
 def cli(resource, *words):
     return resource.run(["redis-cli", *words]).output

@@ -26,6 +26,8 @@ from clussvc.quorum.change_notice import GenerationNotice, StateChunk, split_sta
 from clussvc.quorum.virtual_voter import WitnessDecision
 from tests.waiting import wait_until
 
+pytestmark = pytest.mark.suite("loopback")
+
 LIMIT_S = 20.0
 CLUSTER = "c" * 32
 MAJORITY = Quorum(generation=1)

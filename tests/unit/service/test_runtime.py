@@ -23,6 +23,8 @@ from clussvc.service import runtime
 from clussvc.service.runtime import INBOX_MAX, HistoryWriter, Inbox, Runtime
 from tests.waiting import wait_until
 
+pytestmark = pytest.mark.suite("loopback")
+
 CONFIG = Config(cluster=ClusterId("c"), name="T")
 VIEW = SimpleNamespace(node=NodeId(1))
 ROOT = Author(who="root")

@@ -214,6 +214,7 @@ def switchover_view(node, entry_point):
         server.shutdown()
 
 
+@pytest.mark.suite("adapters")
 @pytest.mark.usefixtures("switchover_view")
 @pytest.mark.parametrize(
     "entry_point", [name for name in PARAMETERS if name not in (*INSPECTED, *IN_JOBS, "suspend", "resume")]
@@ -239,6 +240,7 @@ def test_wrong_results_and_exceptions(node, entry_point):
             node.stop_resource(faulty)
 
 
+@pytest.mark.suite("adapters")
 @needs_freezer
 def test_wrong_results_and_exceptions_in_a_suspension(driver, tmp_path):
     def started(text):
@@ -388,6 +390,7 @@ def inspector():
     made.close()
 
 
+@pytest.mark.suite("adapters")
 def test_mistakes_in_checks_leave_other_scripts_ready(inspector, tmp_path):
     """These entry points run in the inspector process, and their results go into the Raft log."""
     innocent = ("Generic Script", script(tmp_path, "").private)
@@ -410,6 +413,7 @@ def test_mistakes_in_checks_leave_other_scripts_ready(inspector, tmp_path):
         assert b"did not answer" not in " ".join(texts).encode(), outcome
 
 
+@pytest.mark.suite("adapters")
 def test_a_script_that_hangs_in_ready_leaves_other_scripts_ready(inspector, tmp_path):
     scripts = [script(tmp_path, defining("ready", "threading.Event().wait()")), script(tmp_path, "")]
 

@@ -28,7 +28,10 @@ from tests.unit.groups.samples import cluster, group, resource
 from tests.unit.resource_manager.hooks.samples import call_hook
 from tests.waiting import wait_until
 
-pytestmark = pytest.mark.skipif("CLUSSVC_APPARMOR" not in os.environ, reason="runs only in script/test-kernels")
+pytestmark = [
+    pytest.mark.suite("adapters"),
+    pytest.mark.skipif("CLUSSVC_APPARMOR" not in os.environ, reason="runs only in script/test-kernels"),
+]
 REMEDY = re.compile(r"add the rules `(.*)` (to|before the last brace of) (\S+), and run `(.*)`")
 PROFILES = Path("/etc/apparmor.d")
 image = containers.image

@@ -22,6 +22,8 @@ from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, needs, rej
 from tests.adapters.resources.types.script.test_ready_scripts import script
 from tests.waiting import wait_until
 
+pytestmark = pytest.mark.suite("adapters")
+
 OFTEN = {"is_alive_interval_ms": 500}
 NGINX = f"""pid /run/nginx.pid; error_log stderr; events {{ worker_connections 8; }}
 http {{ access_log off; server {{ listen {FIRST}:80; return 200; }} }}"""

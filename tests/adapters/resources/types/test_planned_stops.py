@@ -23,6 +23,8 @@ from tests.adapters.resources.conftest import Driver, marked, spec, wait_until
 from tests.adapters.resources.types import stand_in_monitor
 from tests.adapters.resources.types.ocf.test_ocf_agent import agent, driven, metadata  # noqa: F401
 
+pytestmark = pytest.mark.suite("adapters")
+
 SCRIPTS = {path.name: path for path in (Path(__file__).parents[4] / "resource_scripts").glob("[!_]*.py")}
 OWN_TIMEOUT = {"Container": "StopTimeout", "Notify Command": "_timeout_ms", "OCF Agent": "run_long_action"}
 DELEGATES = {

@@ -12,7 +12,7 @@ from cluster_cli.importers.file_servers.samba import parameters
 from tests.cli.importers.file_servers import generated
 from tests.cli.importers.file_servers.support import SAMPLES, compare_with_exportfs, compare_with_samba, run_exportfs
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.suite("services"), pytest.mark.slow]
 needs_testparm = pytest.mark.skipif(shutil.which("testparm") is None, reason="needs the package samba")
 needs_exportfs = pytest.mark.skipif(
     os.geteuid() != 0 or shutil.which("exportfs") is None or not Path("/etc/exports").exists(),

@@ -27,6 +27,8 @@ from clussvc.nlb.host.manager import NlbHostManager, facts_of, local_nlb_resourc
 from tests.cli.fake_access import FakeAccess
 from tests.waiting import wait_until
 
+pytestmark = pytest.mark.suite("loopback")
+
 SECRET = b"s" * 32
 
 

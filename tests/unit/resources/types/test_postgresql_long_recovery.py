@@ -12,6 +12,8 @@ from clussvc.resources.types.base import Copies
 from clussvc.resources.types.postgresql import primary
 from clussvc.resources.types.postgresql.server import recovery
 
+pytestmark = pytest.mark.suite("loopback")
+
 TIMEOUTS = 5
 
 

@@ -222,6 +222,7 @@ def test_liveness_spares_a_slow_start_and_a_busy_program_but_not_a_hung_one(driv
     assert "LivenessCheck failed 2 times" in detail and "did not respond" in detail
 
 
+@pytest.mark.suite("adapters")
 def test_a_planned_stop_does_not_wait_the_whole_pending_timeout_for_a_hung_program(driver, tmp_path):
     check = "sh -c 'test ! -e hung || exec sleep 1000'"
     app = shell(tmp_path, "trap '' TERM; exec sleep 1000", ReadinessCheck=check, pending_timeout_ms=600_000, **QUICK)

@@ -32,7 +32,7 @@ from tests.adapters.resources.suspending import BUDGET_MS, needs_freezer, suspen
 from tests.adapters.resources.types.network import test_ip_address
 from tests.adapters.resources.types.network.test_ip_address import Cable, cabled, ip
 
-pytestmark = [*test_ip_address.pytestmark, needs_freezer]
+pytestmark = [*test_ip_address.pytestmark, needs_freezer, pytest.mark.safety]
 
 FOUR = suspendable(spec("four", "IP Address", Address="10.77.0.100", SubnetMask="24"))
 SIX = suspendable(spec("six", "IPv6 Address", Address="fd77::100", PrefixLength=64))

@@ -11,7 +11,10 @@ import pytest
 from clussvc.model.monitor_messages import EventReported, ResourceReported
 from clussvc.model.states import ResourceState
 from tests.adapters.resources.conftest import spec, wait_until
-from tests.adapters.resources.types.network.test_ip_address import cabled, ip, pytestmark  # noqa: F401
+from tests.adapters.resources.types.network import test_ip_address
+from tests.adapters.resources.types.network.test_ip_address import cabled, ip
+
+pytestmark = [pytest.mark.suite("adapters"), *test_ip_address.pytestmark]
 
 FORMER = "02:00:00:00:00:99"
 ADDRESSES = {

@@ -10,7 +10,7 @@ from tests.adapters.resources.conftest import spec, wait_until
 from tests.adapters.resources.types.network import test_ip_address
 from tests.adapters.resources.types.network.test_ip_address import cabled, ip
 
-pytestmark = test_ip_address.pytestmark
+pytestmark = [pytest.mark.suite("adapters"), *test_ip_address.pytestmark]
 
 BOTH = (
     spec("four", "IP Address", Address="10.77.0.100", SubnetMask="24"),

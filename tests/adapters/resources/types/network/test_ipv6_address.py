@@ -109,6 +109,7 @@ def test_duplicate_on_the_network_is_refused(cable: Cable) -> None:
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
 
 
+@pytest.mark.suite("adapters")
 def test_a_host_that_claims_the_address_later_is_noticed(cable: Cable) -> None:
     """The conflict is detected by the probes during the announcements."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state

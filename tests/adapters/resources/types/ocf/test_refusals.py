@@ -1,11 +1,13 @@
 """The database agents of the distribution, when their server runs but turns their monitor away."""
 
+import pytest
+
 from clussvc.resources.types.postgresql.server.data_directory import find_programs
 from tests.adapters.resources.types import test_health_contract as contract
 from tests.adapters.resources.types.conftest import needs
 from tests.adapters.resources.types.ocf.test_ocf_agent import needs_agents
 
-pytestmark = needs_agents
+pytestmark = [pytest.mark.suite("adapters"), needs_agents]
 
 
 @needs(psql="postgresql")

@@ -1,7 +1,11 @@
 """A sample of the contract test of paths, which ``sweep.py`` describes."""
 
+import pytest
+
 from tests.adapters.resources.types.paths.cases import for_cases
 from tests.adapters.resources.types.paths.sweep import Sweep, check_contract
+
+pytestmark = pytest.mark.suite("services")
 
 
 @for_cases(["application", "postgresql-ha", "redis", "task"])

@@ -15,7 +15,9 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
-from tests.adapters.resources.types.postgresql.test_shared_disk import PROGRAMS, new_data, pytestmark  # noqa: F401
+from tests.adapters.resources.types.postgresql.test_shared_disk import PROGRAMS, needs_postgresql, new_data  # noqa: F401
+
+pytestmark = needs_postgresql
 
 PORT = 5432
 """Only a part of the socket's name: the server does not listen on TCP."""

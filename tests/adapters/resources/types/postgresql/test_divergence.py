@@ -24,9 +24,11 @@ from tests.adapters.resources.types.postgresql.test_safety import ONLINE, Node, 
 from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa: F401
     PROGRAMS,
     driver,
+    needs_postgresql,
     new_data,
-    pytestmark,
 )
+
+pytestmark = needs_postgresql
 
 
 @pytest.mark.parametrize("archived", [False, True])

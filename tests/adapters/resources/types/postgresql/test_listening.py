@@ -21,10 +21,12 @@ from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa
     database,
     driver,
     folder,
+    needs_postgresql,
     new_data,
-    pytestmark,
 )
 from tests.ports import free_port
+
+pytestmark = [pytest.mark.suite("adapters"), needs_postgresql]
 
 
 def test_a_replica_fails_while_another_program_holds_its_port_at_one_address(node: Node) -> None:

@@ -38,9 +38,11 @@ from tests.adapters.resources.conftest import Driver, spec, wait_until
 from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa: F401
     driver,
     free_port,
+    needs_postgresql,
     new_data,
-    pytestmark,
 )
+
+pytestmark = needs_postgresql
 
 COPY, LEADER = (TypeCatalogue().find(name) for name in ("PostgreSQL Copy", "PostgreSQL Leader"))
 

@@ -14,7 +14,9 @@ from clussvc.resources.types.postgresql.server.data_directory import (
 )
 from tests.adapters.resources.types.postgresql.test_replication import home  # noqa: F401
 from tests.adapters.resources.types.postgresql.test_safety import Node, node  # noqa: F401
-from tests.adapters.resources.types.postgresql.test_shared_disk import driver, new_data, pytestmark  # noqa: F401
+from tests.adapters.resources.types.postgresql.test_shared_disk import driver, needs_postgresql, new_data  # noqa: F401
+
+pytestmark = needs_postgresql
 
 IPC_PRIVATE, IPC_RMID = 0, 0
 

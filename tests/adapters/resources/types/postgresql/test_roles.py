@@ -7,8 +7,10 @@ import pytest
 from clussvc.model.monitor_messages import EventReported
 from tests.adapters.resources.types.postgresql.test_replication import home  # noqa: F401
 from tests.adapters.resources.types.postgresql.test_safety import node  # noqa: F401
-from tests.adapters.resources.types.postgresql.test_shared_disk import driver, new_data, pytestmark  # noqa: F401
+from tests.adapters.resources.types.postgresql.test_shared_disk import driver, needs_postgresql, new_data  # noqa: F401
 from tests.waiting import wait_until
+
+pytestmark = [pytest.mark.suite("adapters"), needs_postgresql]
 
 USERS = "select distinct usename from pg_stat_activity where application_name = 'clussvc'"
 

@@ -40,9 +40,11 @@ from tests.adapters.resources.types.postgresql.test_replication import (  # noqa
 from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa: F401
     PROGRAMS,
     driver,
+    needs_postgresql,
     new_data,
-    pytestmark,
 )
+
+pytestmark = [pytest.mark.safety, needs_postgresql]
 
 ONLINE, FAILED, OFFLINE = ResourceState.ONLINE, ResourceState.FAILED, ResourceState.OFFLINE
 TIMELINE = "select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)"

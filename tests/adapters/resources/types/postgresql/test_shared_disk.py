@@ -39,9 +39,11 @@ from tests.ports import free_port
 
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
 
-pytestmark = pytest.mark.skipif(
-    PROGRAMS is None or os.geteuid() != 0, reason="needs root and the package postgresql, whose programs refuse root"
+needs_postgresql = pytest.mark.skipif(
+    PROGRAMS is None or os.geteuid() != 0,
+    reason="needs root and the package postgresql, whose programs refuse root",
 )
+pytestmark = [pytest.mark.suite("adapters"), needs_postgresql]
 
 SCRIPT = """
 import contextlib, os, signal

@@ -15,7 +15,13 @@ from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.conf_files import conf_text
 from tests.postgresql.backup_site import needs_pgbackrest
 
-pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.xdist_group("staging"), needs_pgbackrest]
+pytestmark = [
+    pytest.mark.suite("adapters"),
+    pytest.mark.root,
+    pytest.mark.slow,
+    pytest.mark.xdist_group("staging"),
+    needs_pgbackrest,
+]
 
 
 def run(context, program, *arguments):

@@ -19,7 +19,7 @@ from tests.adapters.resources.types.postgresql import test_shared_disk
 from tests.adapters.resources.types.postgresql.test_replication import Pair, fill, home, is_standby  # noqa: F401
 from tests.adapters.resources.types.postgresql.test_shared_disk import driver, new_data  # noqa: F401
 
-pytestmark = [test_shared_disk.pytestmark, needs_freezer]
+pytestmark = [test_shared_disk.needs_postgresql, needs_freezer, pytest.mark.safety]
 ONLINE, FAILED, OFFLINE = ResourceState.ONLINE, ResourceState.FAILED, ResourceState.OFFLINE
 
 

@@ -40,9 +40,11 @@ from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa
     PROGRAMS,
     driver,
     free_port,
+    needs_postgresql,
     new_data,
-    pytestmark,
 )
+
+pytestmark = [pytest.mark.suite("adapters"), needs_postgresql]
 
 TCP_REPAIR = 19
 

@@ -24,7 +24,9 @@ from tests.adapters.resources.types.postgresql.test_safety import (  # noqa: F40
     as_postgres,
     node,
 )
-from tests.adapters.resources.types.postgresql.test_shared_disk import driver, new_data, pytestmark  # noqa: F401
+from tests.adapters.resources.types.postgresql.test_shared_disk import driver, needs_postgresql, new_data  # noqa: F401
+
+pytestmark = needs_postgresql
 
 
 @pytest.fixture

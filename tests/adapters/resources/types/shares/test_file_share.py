@@ -245,6 +245,7 @@ def test_a_server_that_was_handed_over_is_suspended_and_watched(site: Site) -> N
     wait_for_all(site, others[:1], ResourceState.FAILED)
 
 
+@pytest.mark.suite("cluster")
 def test_shares_that_start_together_are_all_served_by_one_server(site: Site) -> None:
     shares = implicit_shares(site, 24)
     online(site, site.server(SECOND))

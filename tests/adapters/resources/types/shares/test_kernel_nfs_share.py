@@ -16,6 +16,8 @@ from clussvc.resources.types.shares.kernel_nfs_share import KernelNFSShare
 from cluster_cli.lab.lab import PREFIX, VIP, Lab
 from tests.adapters.resources.conftest import COMMAND, Driver, spec
 
+pytestmark = pytest.mark.suite("adapters")
+
 emulated = pytest.mark.skipif(not os.environ.get("CLUSSVC_EMULATED"), reason="needs the NFS of script/test-kernels")
 
 WRITER = """

@@ -16,7 +16,7 @@ from tests.adapters.resources.conftest import COMMAND, Driver
 from tests.adapters.resources.types.shares.test_kernel_nfs_share import emulated, must, share_of
 from tests.waiting import wait_until
 
-pytestmark = emulated
+pytestmark = [pytest.mark.suite("adapters"), emulated]
 REALM = "LAB.TEST"
 PRIVATE_FILES = f"""
 mount -t tmpfs own /srv; mount -t tmpfs own /var/lib/nfs; mkdir /var/lib/nfs/sm /var/lib/nfs/sm.bak /srv/etc
