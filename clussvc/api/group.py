@@ -93,6 +93,11 @@ def restart_steps(name: str, failover: bool = False) -> list[RestartStepRow]:
     """
 
 
+@OBJECT.query()
+def restart_steps_of(names: list[str], failover: bool = False) -> list[list[RestartStepRow]]:
+    """Return the result of :meth:`restart_steps` for each of these groups."""
+
+
 @OBJECT.change(Role.OPERATOR)
 def clear_failures(name: str) -> None:
     """Reset the fail counts, and retry resources that exceeded their limits."""

@@ -39,7 +39,15 @@ class StateStore(Generic[T]):
 
     def load(self, run: Run) -> T:
         """Return the saved state."""
-        return from_json(self._cls, run.state)
+        return self.decode(run.state)
+
+    def decode(self, saved: Plain) -> T:
+        """Convert the stored form."""
+        return from_json(self._cls, saved)
+
+    def encode(self, state: T) -> Plain:
+        """Return the stored form."""
+        return to_json(state)
 
     def save(self, run: Run, state: T) -> None:
         """Save the state, unless it is unchanged."""
@@ -53,8 +61,22 @@ class StateStore(Generic[T]):
 
     def difference(self, run: Run, state: T) -> Plain:
         """Return the fields that differ from the saved ones, as JSON."""
-        saved = to_json(self.load(run))
-        return {key: value for key, value in to_json(state).items() if value != saved[key]}
+        saved = self.encode(self.load(run))
+        return {key: value for key, value in self.encode(state).items() if value != saved.get(key)}
+
+
+class WholeStateStore(StateStore[T]):
+    """A store for keys that release 0.4.0 expects to find together, and in which None is an empty object."""
+
+    def decode(self, saved: Plain) -> T:
+        return super().decode({key: value for key, value in saved.items() if value != {}})
+
+    def encode(self, state: T) -> Plain:
+        return {key: {} if value is None else value for key, value in to_json(state).items()}
+
+    def difference(self, run: Run, state: T) -> Plain:
+        saved = run.state
+        return {key: value for key, value in self.encode(state).items() if value != saved.get(key)}
 
 
 _field_types = functools.cache(get_type_hints)
@@ -68,6 +90,8 @@ def _convert(declared: Any, value: Any) -> Any:
     if container in (Union, UnionType):
         (present,) = set(parameters) - {NoneType}
         return _convert(present, value)
+    if container is tuple and ... not in parameters:
+        return tuple(_convert(kind, item) for kind, item in zip(parameters, value, strict=True))
     if container in (tuple, list):
         return container(_convert(parameters[0], item) for item in value)
     if container in (dict, Mapping):

@@ -72,6 +72,7 @@ ARGUMENTS = {
     "Node.best_target": ("WEB",),
     "Group.instance": ("FARM", "NODE1"),
     "Group.restart_steps": ("FARM",),
+    "Group.restart_steps_of": (["FARM"],),
     "Group.firm_dependents": (["SQL"],),
     "Resource.logs": ("App",),
     "Resource.instance": ("FARM", "NODE1"),

@@ -14,7 +14,7 @@ from clussvc.admin.checks.constraints import move_refusal, online_on_node
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.admin.checks.targets import recheck_unready
-from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
+from clussvc.admin.handlers.base import BadArgument, DeferredUpdate, Handler, Refused, answers, makes, raise_if_refused
 from clussvc.admin.handlers.support.properties import (
     common_changes_of,
     common_rows,
@@ -37,7 +37,7 @@ from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rebalance import rebalance
-from clussvc.groups.planning.rolling_restart import restart_steps
+from clussvc.groups.planning.rolling_restart import restart_steps, restart_steps_of
 from clussvc.linux.syscalls import wall_ms
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
@@ -171,6 +171,13 @@ class GroupHandler(Handler):
     @answers(api.group.restart_steps)
     def restart_steps(self, name: str, failover: bool = False) -> list[RestartStepRow]:
         return [*map(encoded, restart_steps(self.config, self.group(name), failover=failover))]
+
+    @answers(api.group.restart_steps_of)
+    def restart_steps_of(self, names: list[str], failover: bool = False) -> list[list[RestartStepRow]]:
+        groups = [self.group(name) for name in names]
+        if len({group.id for group in groups}) < len(groups):
+            raise BadArgument("Name each group only once.")
+        return [[*map(encoded, steps)] for steps in restart_steps_of(self.config, groups, failover=failover)]
 
     @makes(api.group.clear_failures)
     def clear_failures(self, name: str) -> Update:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from clussvc.admin.typed_queries import NoAnswer
+from clussvc.deployment.handler.node_queries import CHECK_NOW, CheckQuestion
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.planning.rolling_restart import checks_to_restart, farms_in_front_of, needs_restart
@@ -105,16 +107,16 @@ def check_now(access: ClusterAccess, groups: Sequence[Group], ticket: str) -> Ch
     for node, group in owned:
         online = (member.id for member in config.resources_of(group.id) if member.state is ResourceState.ONLINE)
         asked.setdefault(node, []).extend(online)
-    answers = access.inquire({"topic": "check-now", "ticket": ticket, "resources": asked}, [*asked]) if asked else {}
+    answers = CHECK_NOW.ask(access, CheckQuestion(ticket=ticket, resources=asked), [*asked])
     results: CheckResults = {"failures": {}, "pending": []}
     for node, group in owned:
-        answer = answers.get(node, {"silent": "it is unknown"})
-        problems = answer.get("problems", {})
-        failed = next((member for member in config.resources_of(group.id) if member.id in problems), None)
-        if "silent" in answer:
-            results["failures"][group.name] = f"{node} could not be asked: {answer['silent']}"
-        elif failed is not None:
-            results["failures"][group.name] = f"{failed.name}: {problems[failed.id]}"
-        elif answer.get("pending"):
+        answer = answers[node]
+        if isinstance(answer, NoAnswer):
+            results["failures"][group.name] = f"{node} could not be asked: {answer.reason}"
+            continue
+        failed = next((member for member in config.resources_of(group.id) if member.id in answer.problems), None)
+        if failed is not None:
+            results["failures"][group.name] = f"{failed.name}: {answer.problems[failed.id]}"
+        elif answer.pending:
             results["pending"].append(group.name)
     return results

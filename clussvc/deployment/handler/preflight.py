@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from clussvc import codec
 from clussvc.admin.checks.restarts import without_own_claims
+from clussvc.admin.typed_queries import NoAnswer
 from clussvc.constraints.dependencies import instances_or_self
 from clussvc.deployment.arguments import GroupPlan
+from clussvc.deployment.handler.node_queries import PREFLIGHT, PreflightQuestion, ProposedResource
 from clussvc.global_update.instances import possible_nodes
 from clussvc.groups.providers import readiness_values
 from clussvc.model.config import Config, Resource
@@ -29,27 +30,26 @@ def preflight(access: ClusterAccess, after: Config, plans: Sequence[GroupPlan], 
     for plan in plans:
         group = after.group_named(plan.name)
         resources = _starting(after, plan)
-        for node in possible_nodes(after, group.id) if group and resources else ():
+        if group is None or not resources:
+            continue
+        for node in possible_nodes(after, group.id):
             if only in (None, node):
                 asked.setdefault(node, []).extend(resources)
-    questions = {
-        after.node_name(node): [[one.type, codec.to_plain(readiness_values(after, one, node))] for one in resources]
-        for node, resources in asked.items()
-    }
-    answers = access.inquire({"topic": "preflight", "resources": questions}, [*questions]) if asked else {}
+    proposed = {after.node_name(node): _proposed(after, resources, node) for node, resources in asked.items()}
+    answers = PREFLIGHT.ask(access, PreflightQuestion(proposed), [*proposed])
     result: Preflight = {"checked": [], "problems": [], "unchecked": []}
     nodes_by_problem: dict[tuple[str, str], list[str]] = {}
     for node, resources in asked.items():
         name = after.node_name(node)
-        answer = answers.get(name, {"silent": "it is unknown"})
-        if "silent" in answer:
-            result["unchecked"].append(f"{name} was not checked: {answer['silent']}.")
+        answer = answers[name]
+        if isinstance(answer, NoAnswer):
+            result["unchecked"].append(f"{name} was not checked: {answer.reason}.")
             continue
         result["checked"].append(name)
-        problems = {one.id: reasons for one, reasons in zip(resources, answer["problems"], strict=True)}
+        problems = {resource.id: reasons for resource, reasons in zip(resources, answer.problems, strict=True)}
         unused = idle_if_owned(after, node, problems)
-        for resource, paths in zip(resources, answer["unexamined"], strict=True):
-            reasons = problems[resource.id]
+        for resource, paths in zip(resources, answer.unexamined, strict=True):
+            reasons: Sequence[str] = problems[resource.id]
             if _runs_on(access.config(), resource, node):
                 reasons = without_own_claims(reasons)
             if reasons and resource.id not in unused:
@@ -61,6 +61,10 @@ def preflight(access: ClusterAccess, after: Config, plans: Sequence[GroupPlan], 
         cause = naming_node(reason, "these nodes" if names[1:] else names[0]).rstrip(".")
         result["problems"].append(f"{resource_name} cannot run on {', '.join(names)}: {cause}.")
     return result
+
+
+def _proposed(config: Config, resources: Sequence[Resource], node: NodeId) -> list[ProposedResource]:
+    return [(resource.type, readiness_values(config, resource, node)) for resource in resources]
 
 
 def _starting(config: Config, plan: GroupPlan) -> list[Resource]:
@@ -80,7 +84,9 @@ def _starting(config: Config, plan: GroupPlan) -> list[Resource]:
 def _runs_on(config: Config, resource: Resource, node: NodeId) -> bool:
     """Return whether the resource's group runs on the node now."""
     group = config.groups.get(resource.group)
-    for instance in instances_or_self(config, group) if group else ():
+    if group is None:
+        return False
+    for instance in instances_or_self(config, group):
         if instance.owned == node and any(member.persistent_state for member in config.resources_of(instance.id)):
             return True
     return False

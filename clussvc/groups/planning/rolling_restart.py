@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
@@ -11,6 +11,7 @@ from clussvc.constraints.dependencies import providers
 from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import GroupId
 from clussvc.model.resources.conditions import FAILED_ATTEMPT, NOT_READY, code_in
 from clussvc.model.resources.deployments import DrainedHost
 from clussvc.model.resources.failures import IGNORED_FAILURE, WAITING_FOR, root_cause
@@ -103,15 +104,29 @@ def restart_steps(config: Config, group: Group, *, failover: bool = False) -> li
     An instance that is not online comes first, so that no working one stops if it still fails. The primary's is last.
     Likewise, those that serve no clients or have failed lately come before the others.
     """
+    return restart_steps_of(config, [group], failover=failover)[0]
+
+
+def restart_steps_of(config: Config, groups: Iterable[Group], *, failover: bool = False) -> list[list[RestartStep]]:
+    """Return :func:`restart_steps` for each group. This reads the whole configuration only once."""
+    users: dict[GroupId, list[Resource]] = {}
+    for resource in config.resources.values():
+        if resource.persistent_state:
+            for instance in {replica.group for replica in replicas_used_by(config, resource)}:
+                users.setdefault(instance, []).append(resource)
+    return [_ordered_steps(config, group, users, failover) for group in groups]
+
+
+def _ordered_steps(
+    config: Config, group: Group, users: Mapping[GroupId, list[Resource]], failover: bool
+) -> list[RestartStep]:
     is_single = group.instance_of is not None or (failover and not group.parallel)
     instances = [group] if is_single else config.instances_of(group.id)
     running = [each for each in instances if each.owned is not None and _is_wanted(config, each)]
-    wanted = (each for each in config.resources.values() if each.persistent_state) if running else ()
-    users = [(each, replicas) for each in wanted if (replicas := replicas_used_by(config, each))]
     in_front = farms_in_front_of(config, group) if running else []
     ranked = []
     for instance in running:
-        own = [user for user, replicas in users if any(each.group == instance.id for each in replicas)]
+        own = users.get(instance.id, [])
         local = [user for user in own if config.groups[user.group].owned == instance.owned]
         step = _step(config, instance, own, local, in_front)
         rank = any(user.term for user in local), step.online, step.serves, bool(local), not step.failed_ms
@@ -133,7 +148,8 @@ def _step(
     late = [each for each in wanted if each.state is not ResourceState.ONLINE]
     hosts = [(farm, host) for farm in in_front for host in farm.hosts if host.node.casefold() == node.casefold()]
     drained = instance.rollout.hosts if instance.rollout else ()
-    by_operations = (host for mark in config.active_rollouts() for host in mark.hosts)
+    marks = config.active_rollouts() if hosts else []
+    by_operations = (host for mark in marks for host in mark.hosts)
     was_drained = {host.farm for host in (*drained, *by_operations) if host.node.casefold() == node.casefold()}
     started = [
         farm.resource.name in was_drained or farm.properties.desired_state_of(node).is_started for farm, _ in hosts

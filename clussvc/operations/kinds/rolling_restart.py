@@ -15,10 +15,13 @@ from clussvc.api.requests import Change
 from clussvc.api.support.owners import Owner
 from clussvc.compat.win32 import Win32
 from clussvc.model.operations import OPERATIONS_LEVEL
-from clussvc.operations import replicas, rollout, waits
+from clussvc.operations import waits
 from clussvc.operations.cluster import Failed, Outcome
 from clussvc.operations.kind import Action, Kind, Plan, Planner, Step
-from clussvc.operations.rollout import Rollout
+from clussvc.operations.rolling import health, replicas
+from clussvc.operations.rolling.instances import Lost, Rollout
+from clussvc.operations.rolling.state import ROLLOUT
+from clussvc.operations.rolling.turn import release_instances, take_turn
 from clussvc.operations.run import Run
 
 STABLE_FOR_S: Final = 2.0
@@ -191,9 +194,9 @@ def restart_together(run: Run, planned: Row) -> None:
     instances = sorted(set(groups.values()))
     waits.require(waits.wait_until_online(run, instances, _limit_s(run)), "", INCOMPLETE)
     demands = Rollout(groups=instances, min_healthy_s=STABLE_FOR_S, limit_s=_limit_s(run))
-    known = {row["group"]: row.get("failed_ms", 0) for row in demands.rows(run)}
+    known = {instance.group: instance.failed_ms for instance in demands.instances(run)}
     with _failing_with(INCOMPLETE):
-        rollout.await_healthy(run, demands, lambda: demands.rows(run), STABLE_FOR_S, known)
+        health.await_healthy(run, demands, lambda: demands.instances(run), STABLE_FOR_S, known)
 
 
 def restart_instance(run: Run, planned: Row) -> None:
@@ -208,13 +211,13 @@ def restart_instance(run: Run, planned: Row) -> None:
     restart, announcement = _restart_of(planned["kind"], planned["name"]), "Restarting '{name}' on {node}..."
     with _failing_with("restart-stopped", "The remaining instances were not restarted."):
         try:
-            rollout.restart_instance(run, demands, planned["group"], restart, announcement.format_map(planned))
-        except rollout.Lost:
+            take_turn(run, demands, planned["group"], restart, announcement.format_map(planned))
+        except Lost:
             problem = f"'{planned['group']}' no longer runs on {planned['node']}."
             raise Failed(waits.STATUS_RESOURCE_FAILED, problem) from None
     if planned.get("confirms_all"):
         with _failing_with(INCOMPLETE):
-            rollout.confirm_passed(run, demands)
+            health.confirm_passed(run, demands)
 
 
 @contextlib.contextmanager
@@ -227,11 +230,13 @@ def _failing_with(code: str, remark: str = "") -> Iterator[None]:
 
 def release(run: Run) -> None:
     """Put the instances back, and say which one stays out of the load balancer."""
-    rollout.release(run)
-    turn = run.state.get("turn", {})
-    for host in turn["hosts"] if turn.get("instance") in run.state.get("broken", ()) else ():
-        start = shlex.join(["cluster", "nlb", "start", host["farm"], host["node"]])
-        run.explain_rollback(f"{host['node']} stays drained until a restart or a deployment passes, or: {start}")
+    release_instances(run)
+    state = ROLLOUT.load(run)
+    if state.turn is None or state.turn.instance not in state.broken:
+        return
+    for host in state.turn.hosts:
+        start = shlex.join(["cluster", "nlb", "start", host.farm, host.node])
+        run.explain_rollback(f"{host.node} stays drained until a restart or a deployment passes, or: {start}")
 
 
 def _restart_once(run: Run, planned: Row) -> Outcome:

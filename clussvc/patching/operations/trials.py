@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 from clussvc import api
 from clussvc.model.suggestions import command
-from clussvc.operations import rollout, waits
+from clussvc.operations import waits
 from clussvc.operations.cluster import POLL_INTERVAL_S, Cluster, Failed, Outcome, WaitState
+from clussvc.operations.rolling.health import await_healthy
+from clussvc.operations.rolling.instances import Instance, Lost, Rollout
 from clussvc.operations.run import Run
 from clussvc.patching.operations import report
 
@@ -55,25 +57,23 @@ def wait_until_online(run: Run, groups: Sequence[str], limit_s: float) -> Outcom
 def watch(run: Run, groups: Sequence[str], *, only_trial: bool = False) -> None:
     """Wait until the groups have all been healthy for the longest of their MinHealthyTime. Raises Failed."""
     limit_s, since_ms = run.state["limits"]["health_timeout_s"], run.state["trial"]["since_ms"]
-    watched = rollout.Rollout(
-        groups=groups, min_healthy_s=0, limit_s=limit_s, stop_limit_s=limit_s, with_failover_groups=True
-    )
+    watched = Rollout(groups=groups, min_healthy_s=0, limit_s=limit_s, stop_limit_s=limit_s, with_failover_groups=True)
 
-    def poll() -> list[rollout.Row]:
-        rows = watched.rows(run)
+    def poll() -> list[Instance]:
+        rows = watched.instances(run)
         require_sound(run, only_trial=only_trial)
         if not rows:
-            raise rollout.Lost
+            raise Lost
         return rows
 
     while groups:
-        with contextlib.suppress(rollout.Lost):
-            healthy_s = max(row["min_healthy_s"] for row in poll())
-            rollout.await_healthy(run, watched, poll, healthy_s, dict.fromkeys(groups, since_ms))
+        with contextlib.suppress(Lost):
+            healthy_s = max(row.min_healthy_s for row in poll())
+            await_healthy(run, watched, poll, healthy_s, dict.fromkeys(groups, since_ms))
             return
         # They have no owner for a moment, or somebody has stopped them.
         waits.require(wait_until_online(run, groups, limit_s), "", "group-failed")
-        if not watched.rows(run):
+        if not watched.instances(run):
             return
 
 

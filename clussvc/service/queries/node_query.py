@@ -53,6 +53,14 @@ from clussvc.comms.net_probe import probe_paths, start_echo
 from clussvc.comms.request import query_member
 from clussvc.comms.wire import FrameKind
 from clussvc.compat.jobs import DISK_CHECK_TOPIC, JOB_TOPICS, answer_disk_check
+from clussvc.deployment.handler.node_queries import (
+    CHECK_NOW,
+    PREFLIGHT,
+    CheckAnswer,
+    CheckQuestion,
+    PreflightAnswer,
+    PreflightQuestion,
+)
 from clussvc.diagnostics.observed import was_stopped
 from clussvc.diagnostics.validate.network_paths import paths_from
 from clussvc.eventlog.reading import read_log
@@ -75,6 +83,7 @@ from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.service_log.resource_logs import RESOURCE_LOG_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.model.view import Channel
+from clussvc.operations.typed_state import from_json
 from clussvc.ports import ClusterAccess
 from clussvc.resource_manager.alternatives import idle_if_owned
 from clussvc.resource_manager.checkpoints import PATHS_TOPIC
@@ -191,8 +200,8 @@ class NodeQueries:
             "firewall": self._firewall,
             "agents": answer_agents,
             "ready": self._ready,
-            "preflight": self._preflight,
-            "check-now": self._check_now,
+            PREFLIGHT.name: lambda question: PREFLIGHT.reply(question, self._preflight),
+            CHECK_NOW.name: lambda question: CHECK_NOW.reply(question, self._check_now),
             PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._node_config.run, question),
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
             PATHS_TOPIC: lambda question: {"paths": archives.describe(question["paths"])},
@@ -336,17 +345,19 @@ class NodeQueries:
             "unexamined": sorted({path for _, (_, _, paths) in named for path in paths})[:20],
         }
 
-    def _preflight(self, question: Payload) -> Payload:
+    def _preflight(self, question: PreflightQuestion) -> PreflightAnswer:
         """Run the readiness checks with values that are not stored yet."""
-        own = question["resources"][self._access.config().node_name(self._access.node_id())]
+        own = question.resources[self._access.config().node_name(self._access.node_id())]
         results = self._inspector.validate([(type_name, values, False) for type_name, values in own])
-        return {"problems": [result[0] for result in results], "unexamined": [result[2] for result in results]}
+        return PreflightAnswer(
+            problems=[tuple(result[0]) for result in results], unexamined=[tuple(result[2]) for result in results]
+        )
 
-    def _check_now(self, question: Payload) -> Payload:
+    def _check_now(self, question: CheckQuestion) -> CheckAnswer:
         from clussvc.resources.sdk.sockets.check_socket import check_now
 
-        own = question["resources"][self._access.config().node_name(self._access.node_id())]
-        return check_now(self._node_config.run, own, question["ticket"])
+        own = question.resources[self._access.config().node_name(self._access.node_id())]
+        return from_json(CheckAnswer, check_now(self._node_config.run, own, question.ticket))
 
     def _log(self, question: Payload) -> Payload:
         # Round the offset to seconds, so that all pages of a long reply count from the same line.

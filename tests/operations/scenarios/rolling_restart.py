@@ -23,7 +23,7 @@ class ParallelGroup(Scenario):
         self.send(api.group.online("WEB"))
 
     def only_reads(self, query):
-        return query.method == "restart_steps"
+        return query.method in ("restart_steps", "restart_steps_of")
 
     def start(self):
         return api.group.rolling_restart("web")

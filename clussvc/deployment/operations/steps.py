@@ -1,0 +1,97 @@
+"""The steps of a deployment, in their order."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc import api
+from clussvc.deployment.arguments import Source
+from clussvc.deployment.operations.replacement import replace_all, rollout_of
+from clussvc.deployment.operations.state import DEPLOYMENT, Arguments, DeploymentState, Phase, not_running
+from clussvc.operations import waits
+from clussvc.operations.cluster import Aborted, Failed
+from clussvc.operations.rolling import health
+from clussvc.operations.rolling.instances import Instance, instances_of
+from clussvc.operations.rolling.state import ROLLOUT, including
+from clussvc.operations.rolling.turn import hold
+from clussvc.operations.run import Run
+from clussvc.operations.typed_state import from_json
+
+
+def store_revision(run: Run, _: None) -> None:
+    """Store the new values. The instances keep the old ones, also if they restart."""
+    state = DEPLOYMENT.load(run)
+    if state.phase is Phase.PLANNED:
+        stage = api.deployment.stage(_source(run, state), [*state.groups])
+        DEPLOYMENT.change(run, stage, replace(state, phase=Phase.STORED))
+
+
+def start_groups(run: Run, _: None) -> None:
+    """Start the groups that do not run yet, all at once, and watch them."""
+    state = DEPLOYMENT.load(run)
+    plans = not_running(state.groups)
+    if state.phase is Phase.STORED:
+        for plan in plans:
+            hold(run, plan.name, drain=False)
+        run.progress(f"Starting {', '.join(plan.name for plan in plans)}...")
+        starts = [api.resource.online(name) for plan in plans for name in plan.start]
+        DEPLOYMENT.change(run, api.cluster.change_many(starts), replace(state, phase=Phase.STARTED))
+    rollout = rollout_of(run, plans)
+
+    def poll() -> list[Instance]:
+        by_group = rollout.instances_by_group(run)
+        if not all(by_group):
+            return []  # A group has no owner yet.
+        return [instance for instances in by_group for instance in instances]
+
+    passed = health.await_healthy(run, rollout, poll, rollout.min_healthy_s, {})
+    ROLLOUT.save(run, replace(ROLLOUT.load(run), passed=passed))
+
+
+def replace_instances(run: Run, group: str) -> None:
+    """Give one instance of a group after the other the new values."""
+    plan = next(plan for plan in DEPLOYMENT.load(run).groups if plan.name == group)
+    replace_all(run, plan, rollout_of(run, [plan]))
+    _record_untested(run, group)
+
+
+def confirm_instances(run: Run, _: None) -> None:
+    """Check all instances that have passed once more, while a revert is still possible."""
+    health.confirm_passed(run, rollout_of(run, DEPLOYMENT.load(run).groups))
+
+
+def complete_revision(run: Run, _: None) -> None:
+    """Make the changes that affect all instances at once."""
+    state = DEPLOYMENT.load(run)
+    if state.phase is not Phase.COMPLETED:
+        complete = api.deployment.complete(_source(run, state), [*state.groups])
+        try:
+            DEPLOYMENT.change(run, complete, replace(state, phase=Phase.COMPLETED))
+        except Failed as refusal:
+            raise Aborted(refusal.status, refusal.message, refusal.code) from refusal
+    run.set_result(revisions={plan.name: plan.revision for plan in state.groups}, untested=[*state.untested])
+
+
+def _source(run: Run, state: DeploymentState) -> Source:
+    arguments = from_json(Arguments, run.arguments)
+    if arguments.document is not None:
+        return Source(document=arguments.document)
+    if run.current().kind == api.deployment.roll_back.name:
+        return Source(group=arguments.name, revision=state.groups[0].restores)
+    return Source(resource=arguments.name, common=arguments.common or (), private=arguments.private or ())
+
+
+def _record_untested(run: Run, group: str) -> None:
+    state = DEPLOYMENT.load(run)
+    rows = waits.rows_of(run, [group])[0]["instances"]
+    untested = [row["name"] for row in rows if row["name"] not in state.done]
+    if not untested:
+        return
+    running = {instance.group for instance in instances_of(run, group)}
+    idle = [name for name in untested if name not in running]
+    late = [name for name in untested if name in running]
+    if idle:
+        run.progress(f"Not running, and so not tested: {', '.join(idle)}. The next start uses the new revision.")
+    if late:
+        run.progress(f"Started with the new revision meanwhile, and so not tested: {', '.join(late)}.")
+    DEPLOYMENT.save(run, replace(state, untested=including(state.untested, *untested)))
